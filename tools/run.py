@@ -101,6 +101,12 @@ def ports_fault(addresses: list[Address]) -> str:
     return ""
 
 
+def why_ended(node: Node) -> str:
+    """Who was killed could not write down why."""
+    status = node.process.returncode if node.process is not None else 0
+    return f"was killed by signal {-status}" if status < 0 else f"has ended, its log says why: {node.log_path}"
+
+
 def keep_alive(nodes: list[Node]) -> None:
     """Starts again what somebody has killed, to see what happens; returns when that fails, or is in vain."""
     since, brief = dict.fromkeys(nodes, time.monotonic()), dict.fromkeys(nodes, 0)
@@ -113,7 +119,7 @@ def keep_alive(nodes: list[Node]) -> None:
             if brief[node] == BRIEF_MAX:
                 print(f"node {node.number} ends again and again", flush=True)
                 return
-            print(f"node {node.number} has ended, its log says why: {node.log_path}", flush=True)
+            print(f"node {node.number} {why_ended(node)}", flush=True)
             print("the others go on, and it is started again", flush=True)
             node.start()
             wait_for(lambda node=node: node.mode() or not node.is_running, SERVE_S_MAX, f"node {node.number} to serve")

@@ -47,10 +47,9 @@ def ask(terminal: "pexpect.spawn[str]", command: str, answer: str) -> None:
 
 
 def interrupt(terminal: "pexpect.spawn[str]", answer: str) -> None:
-    """Ctrl-C, and again if need be: Python drops the one that comes while it lets go of an object."""
+    """Ctrl-C, once."""
     terminal.send(INTERRUPT)
-    while terminal.expect([answer, pexpect.TIMEOUT], timeout=3):
-        terminal.send(INTERRUPT)
+    terminal.expect(answer)
 
 
 def test_a_session_outlives_an_outage_of_its_servers(node: Ensemble, servers: str, tmp_path: Path) -> None:
@@ -74,13 +73,27 @@ def test_a_command_that_runs_is_ended_and_the_shell_goes_on(node: Ensemble, serv
     terminal = shell(tmp_path, servers)
     ask(terminal, "create -e /mine", "/mine")
     ask(terminal, "create /plain", "/plain")
-    for command, said in (("watch /mine", "watching /mine"), ("mirror /plain /copy", "created"), ("lock /l -- cat", "\r\n")):
+    for command, said in (("watch /mine", "watching /mine"), ("mirror /plain /copy", "created"), ("lock /l -- cat", "cat\r\r\n")):
         terminal.send(f"{command}\r")
         terminal.expect(said)
         interrupt(terminal, PROMPT)
     ask(terminal, "getEphemerals", "/mine")
     terminal.send("quit\r")
     terminal.expect(pexpect.EOF)
+
+
+def test_a_ctrl_c_at_any_moment_ends_what_begins(node: Ensemble, tmp_path: Path) -> None:
+    """A command that outlived it would take away what is typed next."""
+    terminal = shell(tmp_path, node.native_hosts)
+    usual_s = terminal.delaybeforesend
+    for wait_ms in range(0, 80, 4):
+        terminal.send("lock /begun -- cat\r")
+        terminal.expect("cat\r\r\n")  # said by the shell, which now does it
+        terminal.delaybeforesend = wait_ms / 1000
+        terminal.send(INTERRUPT)
+        terminal.expect(PROMPT)
+        terminal.delaybeforesend = usual_s
+        ask(terminal, "exists /zookeeper", "yes")
 
 
 def test_commands_are_completed_done_again_and_moved_to_other_servers(node: Ensemble, tmp_path: Path) -> None:

@@ -223,7 +223,8 @@ def told(error: FastzkError, place: Place) -> str:
             # The client says why; of a gateway it knows no server.
             why = "" if place.is_zookeeper else str(error.__cause__ or "").partition(" s: ")[2]
             where += why and f" ({why})"
-            return f"no server answers at {where}; is one running there, and enough for a quorum? `fastzk status` looks ({hint})"
+            asked = "is one running there, with room on its disk, and enough for a quorum? `fastzk status` looks"
+            return f"no server answers at {where}; {asked} ({hint})"
         case ConnectionLoss():
             return f"{servers} did not answer any more; a change may have been made or not, so look before you repeat it"
     return f"{where or type(error).__name__} ({type(error).__doc__})"

@@ -38,8 +38,8 @@ class ProcessGuard:
         self._is_interrupted = False
 
     def run(self, command: list[str]) -> int:
-        """Runs it, and gives its exit code."""
-        signal.pthread_sigmask(signal.SIG_BLOCK, ORDERS)  # what comes now is for a command that is there
+        """Runs it, and gives its exit code.  A Ctrl-C that comes before it is there keeps it from beginning."""
+        signal.pthread_sigmask(signal.SIG_BLOCK, {*ORDERS, *OF_TERMINALS})  # what comes now is for a command that is there
         ignored = [number for number in (*ORDERS, *OF_TERMINALS) if signal.getsignal(number) is signal.SIG_IGN]
         for number in ORDERS:
             if number == KILL_ALL or number not in ignored:
@@ -50,10 +50,12 @@ class ProcessGuard:
         adopt_orphans()
         set_death_signal(KILL_ALL)
         own = os.getpid()
+        if early := [number for number in OF_TERMINALS if number in signal.sigpending()]:
+            return 128 + early[0]
         pid = os.fork()
         if pid == 0:
             _become(command, own, ignored)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, ORDERS)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, {*ORDERS, *OF_TERMINALS})
         return self._wait(pid)
 
     def _wait(self, pid: int) -> int:
@@ -126,7 +128,7 @@ def _become(command: list[str], parent: int, ignored: list[signal.Signals]) -> N
     """In the new process."""
     for number in (*ORDERS, *OF_TERMINALS, *IGNORED_BY_PYTHON):
         signal.signal(number, signal.SIG_IGN if number in ignored else signal.SIG_DFL)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, ORDERS)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {*ORDERS, *OF_TERMINALS})
     die_with_parent(parent)
     try:
         os.execvp(command[0], command)

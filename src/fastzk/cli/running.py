@@ -44,31 +44,49 @@ def run(
 
     listen: has a function called with the reason when the right ends, at once if it has.  item: its input."""
     adopt_orphans()  # of a warden that was killed
-    process = subprocess.Popen(
-        [sys.executable, "-P", "-m", process_guard.__name__, *command],
-        env=os.environ | variables,
-        stdin=subprocess.PIPE if item is not None else None,
-        preexec_fn=partial(die_with_parent, os.getpid()),
-    )
+    process: subprocess.Popen[bytes] | None = None
+    early: list[int] = []  # signals that came before there was a process to tell
 
     def on_signal(number: int, frame: object) -> None:
-        process.send_signal(number)
+        if process is None:
+            early.append(number)
+        elif number not in process_guard.OF_TERMINALS:  # what a terminal says it has heard itself
+            process.send_signal(number)
 
-    # Who ends us means the command; we end when it has.  What a terminal says it has heard itself.
-    before = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}
-    before |= {number: signal.signal(number, lambda number, frame: None) for number in (signal.SIGINT, signal.SIGQUIT)}
-    right = _Right(client, process, command[0])
-    right.begin(listen)
+    # Who ends us means the command; we end when it has.  What was ignored stays so, for the command too.
+    numbers = (signal.SIGTERM, signal.SIGHUP, *process_guard.OF_TERMINALS)
+    before = {number: signal.signal(number, on_signal) for number in numbers if signal.getsignal(number) is not signal.SIG_IGN}
     try:
-        process.communicate(item)
+        process = _start(command, variables, is_fed=item is not None)
+        for number in early:
+            process.send_signal(number)
+        right = _Right(client, process, command[0])
+        try:
+            right.begin(listen)  # which may fail for want of a server
+            process.communicate(item)
+        finally:
+            if process.returncode is None or process.returncode < 0:
+                process_guard.kill_all()
+            right.end()
     finally:
         for number, handler in before.items():
             signal.signal(number, handler)
-        if process.returncode is None or process.returncode < 0:
-            process_guard.kill_all()
-        right.end()
     code = process.returncode if process.returncode >= 0 else 128 - process.returncode
     return code or int(right.is_lost)
+
+
+def _start(command: Sequence[str], variables: dict[str, str], is_fed: bool) -> "subprocess.Popen[bytes]":
+    """A warden, which starts the command unless the terminal has said meanwhile that it should not."""
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, process_guard.OF_TERMINALS)  # the new process begins with it
+    try:
+        return subprocess.Popen(
+            [sys.executable, "-P", "-m", process_guard.__name__, *command],
+            env=os.environ | variables,
+            stdin=subprocess.PIPE if is_fed else None,
+            preexec_fn=partial(die_with_parent, os.getpid()),
+        )
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 class _Right:
@@ -93,7 +111,8 @@ class _Right:
         """The command has ended."""
         self._client.remove_listener(self._on_state)
         self._news.put("")
-        self._thread.join()
+        if self._thread.ident is not None:
+            self._thread.join()
 
     def _on_state(self, state: ClientState) -> None:
         if state is ClientState.LOST:

@@ -91,9 +91,9 @@ def run_shell(connection: Connection) -> None:
         try:
             with patch_stdout():  # an event that comes while somebody types is printed above the line
                 line = session.prompt(f"{where(connection)}> ")
+            if run_line(connection, line) is None:
+                return
         except KeyboardInterrupt:
             continue
         except EOFError:
-            return
-        if run_line(connection, line) is None:
             return

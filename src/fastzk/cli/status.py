@@ -92,13 +92,16 @@ def _serve(nodes: Sequence[Node]) -> bool:
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
     """How they are once all serve, or so much later."""
-    ends, is_told = time.monotonic() + wait_s, False
+    ends, is_told, was_alone = time.monotonic() + wait_s, False, False
     while True:
         is_last = time.monotonic() >= ends
         try:
-            nodes = _look(connection, _asked(connection, addresses, is_told=is_told))
-            if is_last or _serve(nodes):
+            asked = _asked(connection, addresses, is_told=is_told)
+            nodes = _look(connection, asked)
+            # Members that have just begun do not say yet that there are others.
+            if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes
+            was_alone = not asked
         except _NotToldYet:
             if is_last:
                 raise
@@ -178,8 +181,8 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
     try:
         answer = _srvr(tls, address)
         if not answer or answer.startswith(_GREETING):
-            example = f"fastzk status {address.host}:{ZOOKEEPER_PORT}"
-            return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is, as in `{example}`")
+            example = f"fastzk status {address.host}:PORT"
+            return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
         return _parsed(text, answer.decode(errors="replace"))
     except OSError as error:
         if tls is not None and tls.is_refused(error):
@@ -220,7 +223,8 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
         return
     newest = max(node.zxid for node in nodes)
     width = max(len(node.node) for node in nodes)
-    click.echo(f"{'node':{width}}  role        {'zxid':12}  behind  connections  latency ms  znodes")
+    zxid_width = max(12, *(len(f"{node.zxid:#x}") for node in nodes))
+    click.echo(f"{'node':{width}}  role        {'zxid':{zxid_width}}  behind  connections  latency ms  znodes")
     for node in nodes:
         if node.fault:
             click.echo(f"{node.node:{width}}  {click.style(node.fault, fg='red')}")
@@ -229,5 +233,5 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
         behind = str(newest - node.zxid) if newest >> 32 == node.zxid >> 32 else "epoch"
         role = click.style(f"{node.role:10}", bold=node.role == "leader")
         connections = "-" if node.connections is None else node.connections
-        row = f"{node.zxid:<#12x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
+        row = f"{node.zxid:<#{zxid_width}x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
         click.echo(f"{node.node:{width}}  {role}  {row}")

@@ -51,6 +51,8 @@ class Watch:
     def wait(self) -> None:
         """Tells the event, if this is a single command that watches."""
         if self.function is not None and not self._connection.is_shell:
+            if sys.stderr.isatty():
+                click.echo("(waits for the next change; Ctrl-C ends it)", err=True)
             self._connection.tell_event(self._events.get())
 
 
