@@ -4,6 +4,7 @@ by taking them off: it says when there is none."""
 
 import asyncio
 import random
+import threading
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -13,6 +14,7 @@ import pytest
 from fastzk import AsyncClient, Client, recipes
 from fastzk.errors import ClientTimeoutError, LockTimeout, NoNodeError, NoWatcherError
 from fastzk.recipes import aio
+from fastzk.recipes.waiting import News
 from fastzk.testing.ensemble import wait_for
 
 Clients = tuple[Client, Client]
@@ -114,6 +116,24 @@ def test_who_got_what_he_waited_for_leaves_no_watch(clients: Clients) -> None:
     assert recipes.LockingQueue(client, "/q").get() == b"item"
     recipes.DoubleBarrier(client, "/double", 1).enter()
     check_unwatched(client, ["/none", "/q/entries", "/q/taken", "/double/ready", *below(client, "/double")])
+
+
+def test_an_event_that_comes_late_is_not_taken_for_that_of_the_next_watch(clients: Clients) -> None:
+    client, other = clients
+    is_late, is_told = threading.Event(), threading.Event()
+    client.exists("/first", watch=lambda event: is_late.wait(WAIT_S))
+    with News() as news:
+        assert client.exists("/r", watch=news.at(client, "/r")) is None
+        other.create("/first")
+        other.create("/r")
+        client.sync("/")
+        assert client.exists("/r", watch=news.at(client, "/r")) is not None, "and watched again, before the first event is told"
+        is_late.set()
+        assert news.wait(WAIT_S)
+        client.exists("/last", watch=lambda event: is_told.set())
+        other.create("/last")
+        assert is_told.wait(WAIT_S)
+    check_unwatched(client, ["/r"])
 
 
 def test_a_watch_whose_adding_was_given_up_is_taken_off(native_hosts: tuple[str, str], clients: Clients) -> None:

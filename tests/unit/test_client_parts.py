@@ -299,6 +299,17 @@ def test_links_run_once_each_and_can_be_taken_back() -> None:
     assert here.ran == [link, link]
 
 
+@pytest.mark.parametrize("error", [None, ValueError("no")])
+def test_what_waits_for_a_failure_is_called_for_one_only(error: Exception | None) -> None:
+    here, heard = Here(), []
+    result = here.result()
+    result.on_failure(heard.append)
+    result.complete(None, error)
+    result.on_failure(heard.append)
+    assert heard == ([result, result] if error else [])
+    assert len(here.ran) == len(heard), "by the thread of the user's functions"
+
+
 def test_links_run_in_the_caller_when_there_is_no_thread_for_them_any_more() -> None:
     result: AsyncResult[Any] = AsyncResult(lambda function, argument: False)
     result.complete(1, None)

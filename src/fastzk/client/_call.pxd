@@ -53,15 +53,16 @@ cdef class AsyncResult:
     cdef object dispatch
     cdef object finish
     cdef Waiting lane               # None: there is none
-    cdef list waiters               # locks; None as long as there are none, as of the two below
+    cdef list waiters               # locks; None as long as there are none, as of the three below
     cdef list links                 # functions of the user
     cdef list steps                 # of the client itself: these run at once, in the thread that completes
+    cdef list failure_links         # as links, but only when it fails
     cdef bint is_ready
     cdef bint is_quick              # making its value does not run the interpreter
 
     # True when its completion runs functions, which threads of callers must not do in the middle of a message.
-    cdef inline bint has_followers(self) noexcept:
-        return self.links is not None or self.steps is not None
+    cdef inline bint has_followers(self, bint has_failed) noexcept:
+        return self.links is not None or self.steps is not None or (has_failed and self.failure_links is not None)
 
     # The value and error that a reply makes; these may be set then.  May run the interpreter: a finish function.
     cdef tuple made(self, value, error)

@@ -177,6 +177,16 @@ cdef class AsyncResult:
             return
         step(self)
 
+    def on_failure(self, callback):
+        """As rawlink(), for a call that fails.  One that succeeds wakes no thread for it."""
+        cdef list fresh = []
+        if not self.is_ready:
+            if self.failure_links is None:
+                self.failure_links = fresh
+            self.failure_links.append(callback)
+        elif self.exception is not None:
+            self._run(callback)
+
     def complete(self, value, error, int64_t zxid=0):
         """Sets the result from a reply's value or error, and wakes who waits."""
         made = self.made(value, error)
@@ -197,7 +207,7 @@ cdef class AsyncResult:
         self.exception = error
         self.zxid = zxid
         self.is_ready = True
-        if self.waiters is None and self.steps is None and self.links is None:
+        if self.waiters is None and not self.has_followers(error is not None):
             return 0
         waiters, links, steps = self.waiters, self.links, self.steps
         self.waiters = self.links = self.steps = None
@@ -207,6 +217,9 @@ cdef class AsyncResult:
             step(self)
         for link in links or ():
             self._run(link)
+        if error is not None:
+            for link in self.failure_links or ():
+                self._run(link)
         return 0
 
     def _run(self, callback):

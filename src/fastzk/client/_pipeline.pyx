@@ -181,7 +181,7 @@ cdef class Pipeline:
             return False
         if outcomes is None:
             result = call.token
-        if not is_own and (result.has_followers() or not result.is_quick):
+        if not is_own and (result.has_followers(err != 0) or not result.is_quick):
             return False
         value = error = None
         if err:

@@ -37,20 +37,24 @@ class News(threading.Event):
         super().__init__()
         self._listener: Callable[[object], object] | None = None
         self._is_cancelled = False
-        # Where watches may stand, with whose they are; the names of znodes that were made while they were watched.
-        self._watched: dict[str, Client] = {}
+        # Where watches may stand: whose, and how often one was asked for since.  An event may be on its way while the next one is.
+        self._watched: dict[str, tuple[Client, int]] = {}
+        self._lock = threading.Lock()
+        # The names of znodes that were made while they were watched.
         self.made: set[str] = set()
 
     def at(self, client: Client, path: str) -> WatchFunction:
         """For a call that is about to watch a path."""
-        self._watched[path] = client
+        with self._lock:
+            self._watched[path] = client, self._watched.get(path, (client, 0))[1] + 1
         return self.on_event
 
     def forget(self) -> None:
         """Nobody waits any more: takes off the watches that have not fired, without waiting for a server."""
-        for path in list(self._watched):
-            if (client := self._watched.pop(path, None)) is not None:
-                client.remove_watch_async(path, self.on_event)
+        with self._lock:
+            watched, self._watched = self._watched, {}
+        for path, (client, _) in watched.items():
+            client.remove_watch_async(path, self.on_event)
         self.made.clear()
 
     def __enter__(self) -> Self:
@@ -68,7 +72,10 @@ class News(threading.Event):
     def on_event(self, event: WatchedEvent) -> None:
         """The same, as a watch function."""
         if event.type not in _REMOVED:  # it may stand there again by now
-            self._watched.pop(event.path, None)
+            with self._lock:
+                client, count = self._watched.pop(event.path, (None, 0))
+                if client is not None and count > 1:
+                    self._watched[event.path] = client, count - 1
         if event.type is EventType.CREATED:
             self.made.add(event.path.rpartition("/")[2])
         self.set()

@@ -72,4 +72,4 @@ def delete_later(client: Client, path: str) -> None:
         if isinstance(tried.exception, ConnectionLoss):
             when_back(client, partial(delete_later, client, path))
 
-    client.delete_async(path).rawlink(on_tried)
+    client.delete_async(path).on_failure(on_tried)
