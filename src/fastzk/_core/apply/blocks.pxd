@@ -28,6 +28,7 @@ cdef class BlockInfo:           # what a block's head says, once all of it was c
 cpdef BlockInfo check(block)
 cpdef bytes seal(list entries, uint32_t count, uint64_t first_index, uint64_t first_zxid, int64_t time_ms,
                  uint64_t previous, uint32_t kind=*)
+cpdef int64_t count_entries(entries, node_id=*, worker=*, bint reads=*) except -1
 cpdef tuple take_reconfigs(bytes entries, uint32_t count)
 # Whether a worker is told more by these items than what has changed.
 cpdef bint has_answers(bytes items) except -1

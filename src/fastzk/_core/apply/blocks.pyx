@@ -116,7 +116,7 @@ cpdef bytes seal(list entries, uint32_t count, uint64_t first_index, uint64_t fi
         size += len(each)
     if size > BLOCK_SIZE_MAX:
         raise ValueError(f"a block of {size} bytes is too large")
-    if (first_zxid & 0xffffffff) + count > 0x100000000:
+    if (first_zxid & UINT32_MAX) + count > <uint64_t>1 << 32:
         raise ValueError(f"the counter of zxid {first_zxid:#x} ends before {count} entries")
     block = PyBytes_FromStringAndSize(NULL, size)
     at = PyBytes_AS_STRING(block) + sizeof(block_t)
@@ -259,15 +259,15 @@ cpdef bint has_answers(bytes items) except -1:
     return at < end
 
 
-def count_entries(entries, *, node_id=None, worker=None, bint reads=False) -> int:
+cpdef int64_t count_entries(entries, node_id=None, worker=None, bint reads=False) except -1:
     """Counts entries that came from a worker or from another node.
 
     With node_id or worker, they must all bear it.  With reads, they must be reads (LINK_READ), else writes.
     Raises ValueError when the bytes are not entries to the end, or an operation may not come from outside.
     """
-    cdef const unsigned char[::1] view = aligned(entries)
-    cdef const char *at
-    cdef const char *end
+    cdef bytes held = entries if type(entries) is bytes else bytes(memoryview(entries))     # begins at a multiple of 8
+    cdef const char *at = PyBytes_AS_STRING(held)
+    cdef const char *end = at + PyBytes_GET_SIZE(held)
     cdef const entry_t *entry
     cdef bint any_node = node_id is None
     cdef bint any_worker = worker is None
@@ -275,10 +275,6 @@ def count_entries(entries, *, node_id=None, worker=None, bint reads=False) -> in
     cdef uint16_t the_worker = 0 if any_worker else worker
     cdef bint is_allowed
     cdef int64_t count = 0
-    if view.shape[0] == 0:
-        return 0
-    at = <const char *>&view[0]
-    end = at + view.shape[0]
     while at < end:
         entry = entry_see(at, end)
         if entry is NULL:

@@ -16,6 +16,7 @@ session has ended or was attached since then, it comes too late: SessionMoved (l
 Rule: CHANGE items of an entry stand before its RESULT, and ITEM_SESSION after it; all in zxid order (Z6).
 Python runs once per block; entries are applied without the GIL."""
 
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from fastzk._core.memory.prefetch cimport AHEAD_MAX, ahead_apply
 from fastzk._core.memory.arena cimport arena_change, arena_write_begin, arena_write_end
 from fastzk._core.apply.blocks cimport entries_walk, entry_see
@@ -38,6 +39,7 @@ from fastzk._core.apply.parts cimport part_apply, parts_drop, parts_join
 from fastzk._core.apply.session_entries cimport (
     attach_session_apply, close_session_apply, create_session_apply, is_over, see_session, session_change_t)
 from fastzk._core.apply.writes cimport reconfig_judge, write_apply
+from libc.stdint cimport UINT32_MAX
 from libc.string cimport memcpy, memset
 
 from fastzk._core.apply import leader_entries
@@ -140,22 +142,20 @@ cdef class Machine:
 
         Raises AssertionError, before anything is changed, when it is no block or does not follow what was applied.
         """
-        cdef const unsigned char[::1] view = block
-        cdef const block_t *head
+        cdef bytes held = block if type(block) is bytes else bytes(block)   # begins at a multiple of 8: it is read as structures
+        cdef Py_ssize_t size = PyBytes_GET_SIZE(held)
+        cdef const block_t *head = <const block_t *>PyBytes_AS_STRING(held)
         cdef const arena_header_t *header = self.arena.arena.header
         cdef const entry_t *entry
         cdef const char *at
         cdef moment_t now
         cdef uint32_t i
-        assert view.shape[0] > <Py_ssize_t>sizeof(block_t), f"a block of {view.shape[0]} bytes"
-        if <size_t>&view[0] & 7:
-            view = bytes(view)                      # entries are read as structures
-        head = <const block_t *>&view[0]
-        assert head.magic == BLOCK_MAGIC and head.size == view.shape[0], f"{head.size} of {view.shape[0]} bytes"
+        assert size > <Py_ssize_t>sizeof(block_t), f"a block of {size} bytes"
+        assert head.magic == BLOCK_MAGIC and head.size == size, f"{head.size} of {size} bytes"
         assert entries_walk(head.entries, head.size - sizeof(block_t)) == head.count, f"not {head.count} entries"
         assert head.first_index == header.applied_index + 1, f"index {head.first_index} after {header.applied_index}"
         assert head.first_zxid > header.applied_zxid, f"Z1: {head.first_zxid:#x} after {header.applied_zxid:#x}"
-        assert (head.first_zxid & 0xffffffff) + head.count <= 0x100000000, f"Z1: {head.first_zxid:#x} + {head.count}"
+        assert (head.first_zxid & UINT32_MAX) + head.count <= <uint64_t>1 << 32, f"Z1: {head.first_zxid:#x} + {head.count}"
         with nogil:
             at = <const char *>head + sizeof(block_t)
             now.zxid = head.first_zxid

@@ -6,7 +6,7 @@ from libc.stdint cimport uint32_t
 
 
 cdef enum:
-    AHEAD_MAX = 16              # requests: as many as a core has loads under way
+    AHEAD_MAX = 64              # requests: what they look at fits a core's first cache
     AHEAD_LEVEL_MIN = 16        # of the index: smaller trees are in the cache of a worker that reads
 
 

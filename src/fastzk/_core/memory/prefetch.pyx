@@ -6,20 +6,21 @@ Rule: nothing here is believed, and nothing is answered: a place that is wrong b
 
 from fastzk._core.memory.arena cimport arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
-from fastzk._core.memory.layout cimport GRANULE, load_be32, ref_t, znode_t
+from fastzk._core.memory.layout cimport load_be32, load_be64, ref_t, znode_t
 from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, path_hash
 from libc.stdint cimport int32_t, uint32_t, uint64_t
-from libc.string cimport memcmp
 
 
 cdef enum:
     PATH_AT = 16                # in a frame: size, xid, type, size of the path
     LINE = 64
+    CHAIN_STEPS_MAX = 4         # hardly one znode in a hundred stands further back
 
 
 ctypedef struct wanted_t:
     const char *path
     uint32_t size
+    const znode_t *znode        # of its chain, that was asked for last
 
 
 cdef inline bint begins_with_path(int32_t op) noexcept nogil:
@@ -64,30 +65,42 @@ cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries) noexce
     fetch(a, wanted, count)
 
 
-cdef inline const znode_t *look(arena_t *a, ref_t ref) noexcept nogil:
-    """The znode that seems to be there, whose lines are asked for."""
-    cdef const znode_t *znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD)
-    if znode != NULL:
-        prefetch(znode)
-        prefetch(<const char *>znode + LINE)
-    return znode
+cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:
+    """The lines that so many bytes, at least one, lie on; of many the first, after which the processor goes on by itself."""
+    cdef size_t last = min(size - 1, <size_t>(3 * LINE))
+    prefetch(at)
+    prefetch(at + min(last, <size_t>LINE))
+    prefetch(at + min(last, <size_t>(2 * LINE)))
+    prefetch(at + last)
 
 
-cdef inline bint is_at(arena_t *a, const wanted_t *wanted, const znode_t *znode) noexcept nogil:
-    cdef ref_t ref = <ref_t>((<uint64_t>(<const char *>znode - a.base)) // GRANULE)
-    return (peek16(&znode.path_size) == wanted.size and arena_see(a, ref, ZNODE_HEAD + wanted.size) != NULL
-            and memcmp(znode.path, wanted.path, wanted.size) == 0)
+cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref) noexcept nogil:
+    """Asks for the znode that may be the wanted one, with a path as long; False when there is none."""
+    wanted.znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD + <uint64_t>wanted.size)
+    if wanted.znode == NULL:
+        return False
+    prefetch_all(<const char *>wanted.znode, ZNODE_HEAD + wanted.size)
+    return True
 
 
-cdef void fetch(arena_t *a, const wanted_t *wanted, int count) noexcept nogil:
+cdef inline bint is_found(const wanted_t *wanted) noexcept nogil:
+    """Most likely: paths of one length differ at their ends."""
+    cdef uint32_t size = wanted.size
+    if peek16(&wanted.znode.path_size) != size:
+        return False
+    return size < 8 or load_be64(wanted.znode.path + size - 8) == load_be64(wanted.path + size - 8)
+
+
+cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
+    """Follows all chains side by side; those that go on move to the front of `wanted`."""
     cdef const ref_t *buckets[AHEAD_MAX]
-    cdef const znode_t *znodes[AHEAD_MAX]
     cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
     cdef uint64_t bucket
-    cdef const char *at
-    cdef int i
+    cdef const znode_t *znode
+    cdef const char *data
+    cdef int i, _step, left = 0
     if level >= 32:
         return
     for i in range(count):
@@ -95,14 +108,16 @@ cdef void fetch(arena_t *a, const wanted_t *wanted, int count) noexcept nogil:
         buckets[i] = index + min(bucket, a.index_capacity - 1)
         prefetch(buckets[i])
     for i in range(count):
-        znodes[i] = look(a, peek32(buckets[i]))
-    for i in range(count if level >= AHEAD_LEVEL_MIN else 0):
-        # A third of the znodes are not the first in their bucket.
-        if znodes[i] != NULL and not is_at(a, &wanted[i], znodes[i]):
-            znodes[i] = look(a, peek32(&znodes[i].hash_next))
-    for i in range(count):
-        if znodes[i] != NULL:
-            at = <const char *>arena_see(a, peek32(&znodes[i].data), 1)
-            if at != NULL:
-                prefetch(at)
-                prefetch(at + LINE)
+        wanted[left] = wanted[i]
+        left += look(a, &wanted[left], peek32(buckets[i]))
+    for _step in range(CHAIN_STEPS_MAX):
+        count, left = left, 0
+        for i in range(count):
+            znode = wanted[i].znode
+            if is_found(&wanted[i]):
+                data = <const char *>arena_see(a, peek32(&znode.data), 1)
+                if data != NULL:
+                    prefetch_all(data, peek32(&znode.data_size))
+            else:
+                wanted[left] = wanted[i]
+                left += look(a, &wanted[left], peek32(&znode.hash_next))

@@ -72,7 +72,7 @@ cdef const char *data_piece(arena_t *a, ref_t ref, uint32_t size, uint32_t numbe
     cdef large_t *large
     piece_size[0] = size
     if size <= ONE_BLOCK_MAX:
-        return NULL if number else <const char *>arena_own(a, ref)
+        return <const char *>NULL if number else <const char *>arena_own(a, ref)
     large = <large_t *>arena_own(a, ref)
     if number == large.count:
         return NULL

@@ -73,7 +73,7 @@ from libc.string cimport memcmp, memcpy, memset
 
 cdef enum:
     LIST_SHRINK_MIN = 60        # children; smaller lists are not worth shrinking
-    PREFETCH_AHEAD = 8
+    SPLITS_AHEAD = 32
     STAT_SIZE = 68              # as clients get it
 
 FZ_ASSERT(sizeof(acl_t) == ACL_HEAD and sizeof(child_list_t) == LIST_HEAD)
@@ -391,14 +391,29 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
     end[0][0] = 0
     end[1][0] = 0
     header.index_split += 1
-    if header.index_split + PREFETCH_AHEAD < buckets:
-        # The znode that one of the next splits will look at, and its path.
-        ref = (<const ref_t *>(a.base + a.index_offset))[header.index_split + PREFETCH_AHEAD]
-        prefetch(a.base + <uint64_t>ref * GRANULE)
-        prefetch(a.base + <uint64_t>ref * GRANULE + 64)
+    if header.index_split % SPLITS_AHEAD == 0 and header.index_split < buckets:
+        fetch_chains(a, header.index_split, min(<uint64_t>SPLITS_AHEAD, buckets - header.index_split))
     if header.index_split == buckets:
         header.index_level += 1
         header.index_split = 0
+
+
+cdef void fetch_chains(arena_t *a, uint64_t bucket, uint64_t count) noexcept nogil:
+    """Walks the chains that are split next side by side: their znodes are old, and memory brings many in the time of one."""
+    cdef ref_t refs[SPLITS_AHEAD]
+    cdef const znode_t *znode
+    cdef uint64_t i, left
+    memcpy(refs, <const ref_t *>(a.base + a.index_offset) + bucket, count * sizeof(ref_t))
+    while count:
+        left = 0
+        for i in range(count):
+            refs[left] = refs[i]
+            left += refs[i] != 0
+        count = left
+        for i in range(count):
+            znode = <const znode_t *>arena_own(a, refs[i])
+            prefetch(znode.path + 48)
+            refs[i] = znode.hash_next
 
 
 cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t hash) noexcept nogil:
