@@ -15,8 +15,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from fastzk import Client
 from fastzk.errors import FastzkError
+from fastzk.storage.disk import RealDisk
 from fastzk.testing.ensemble import Ensemble
 
 CANNOT = 77
@@ -50,6 +53,32 @@ def prepare(pool: Path, volume: Path) -> Path:
     return image
 
 
+def fill(pool: Path) -> Path:
+    """Takes all its room, with the file that it gives."""
+    filler = pool / "filler"
+    with contextlib.suppress(OSError), filler.open("wb", buffering=0) as file:
+        while file.write(bytes(1 << 16)):
+            pass
+    return filler
+
+
+def check_room_set_aside(pool: Path, volume: Path) -> None:
+    """Large logs write into such room: what was lost in the middle of it reads as zeros, and what stands around it stays."""
+    path, kept, disk = volume / "set-aside", os.urandom(8192), RealDisk()
+    with path.open("wb", buffering=0) as file:
+        os.posix_fallocate(file.fileno(), 0, 1 << 20)
+        for offset in (0, 1 << 20):
+            os.pwrite(file.fileno(), kept, offset)
+        os.fsync(file.fileno())
+        filler = fill(pool)
+        os.pwrite(file.fileno(), os.urandom(BIG), 1 << 19)
+        with pytest.raises(OSError, match=r"space|Input/output"):
+            os.fdatasync(file.fileno())
+    filler.unlink()
+    disk.settle(str(path))
+    assert path.read_bytes() == kept.ljust(1 << 20, b"\0") + kept
+
+
 def write_until_it_fails(client: Client) -> set[str]:
     """Names of the znodes that were acknowledged."""
     acknowledged: set[str] = set()
@@ -74,10 +103,7 @@ def main(directory: Path) -> int:
     node.log_path = directory / "log"  # on a disk that keeps it
     node.start()
     ensemble.wait_all_serving()
-    filler = pool / "filler"
-    with contextlib.suppress(OSError), filler.open("wb", buffering=0) as file:
-        while file.write(bytes(1 << 16)):
-            pass
+    filler = fill(pool)
     first = Client(ensemble.native_hosts)
     first.start()
     acknowledged = write_until_it_fails(first)
@@ -101,6 +127,9 @@ def main(directory: Path) -> int:
         lost = acknowledged - set(client.get_children("/"))
     node.kill9()
     print(f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost")
+    run("sync", "-f", str(volume))
+    run("fstrim", str(volume))
+    check_room_set_aside(pool, volume)
     return 1 if lost else 0
 
 

@@ -13,6 +13,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import digest, format_tree
 from fastzk.storage._pages import address
+from fastzk.storage.empty_pages import EmptyPages
 from fastzk.storage.huge_pages import PIECE, HugePages, prepare
 from fastzk.storage.shm import HUGE_PAGE, create_shared, map_aligned, reopen_read_only
 from fastzk.testing.ensemble import wait_for
@@ -86,5 +87,34 @@ def test_memory_that_is_about_to_be_filled_gets_them_at_once() -> None:
         if huge_kib() == before:
             pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
         assert huge_kib() - before == (PIECE - HUGE_PAGE) >> 10, "no more than is whole within the range"
+    finally:
+        os.close(fd)
+
+
+def test_a_tree_that_grows_fast_finds_its_next_pages_ready_and_gives_them_back_when_it_stops() -> None:
+    fd = create_shared("test", SIZE + HUGE_PAGE)
+    try:
+        region = map_aligned(fd, SIZE, is_writable=True)
+        tree = Tree(region)
+        pages, empty = HugePages(region, tree.arena), EmptyPages(region, tree.arena)
+        for number in range(ZNODES):
+            tree.write(CREATE, number, number)
+            if number % 20 == 0:
+                pages.tend()
+                wait_for(lambda: not pages.is_busy, 10, "the next pages to be ready")
+                empty.tend(pages.ready)
+        if pages.is_refused:
+            pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
+        assert tree.arena.used < pages.ready <= tree.arena.used + PIECE
+        taken = os.fstat(fd).st_blocks * 512
+        for _ in range(20):
+            pages.tend()
+            wait_for(lambda: not pages.is_busy, 10, "the pages to be joined")
+            empty.tend(pages.ready)
+        assert pages.ready == 0
+        assert os.fstat(fd).st_blocks * 512 < taken - PIECE // 2
+        copy = digest(tree.arena)
+        tree.write(SET_DATA, 0, 1)
+        assert digest(tree.arena) != copy
     finally:
         os.close(fd)

@@ -64,6 +64,29 @@ def test_an_idle_log_makes_files_that_the_next_segments_are(tmp_path: Path) -> N
     assert sum(path.stat().st_size for path in tmp_path.iterdir()) < sum(each.size for each in ranges) * 1.1, "zeros are left"
 
 
+def test_zeros_that_have_left_the_cache_are_not_read_to_be_written_over(tmp_path: Path) -> None:
+    tasks, random, end = Path("/proc/self/task"), Random(4), End()
+    others = set(tasks.iterdir())
+    log = SegmentLog.open(RealDisk(), str(tmp_path))
+    writer = LogWriter(log)
+    (thread,) = set(tasks.iterdir()) - others
+    ranges = append(writer, random, end, 8 << 20)
+    with open(log.path(1), "rb") as file:
+        wait_for(lambda: os.fstat(file.fileno()).st_size > 15 << 20, SECONDS, "zeros")
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def pages_read() -> int:
+        return int(dict(line.split(": ") for line in (thread / "io").read_text().splitlines())["read_bytes"]) // 4096
+
+    before = pages_read()
+    later = append(writer, random, end, 6 << 20)
+    assert pages_read() - before < len(later) / 2
+    again = SegmentLog.open(RealDisk(), str(tmp_path))
+    assert same(again.ranges(1), ranges + later)
+    again.close()
+    writer.close()
+
+
 def test_a_log_that_was_hardly_used_has_nothing_ahead(tmp_path: Path) -> None:
     """A node that few write to takes no more of the disk than it needs."""
     log = SegmentLog.open(RealDisk(), str(tmp_path))

@@ -9,6 +9,7 @@ from libc.stdint cimport uint64_t
 
 cdef enum:
     AHEAD_FILES = 4
+    AHEAD_REST = 60             # a minute of an idle log
 
 
 ctypedef struct ahead_t:
@@ -18,14 +19,15 @@ ctypedef struct ahead_t:
     int count                   # of these
     int fd                      # of the one that is being made; -1 = there is none
     uint64_t written            # so much of that
-    int is_refused              # there are to be no more
+    int rest                    # after a refusal: so many times nothing is tried
 
 
 # All zero but for ahead.fd, which is -1.
 cdef void ahead_open(ahead_t *ahead, int directory_fd, uint64_t file_size) noexcept nogil
 # Bytes of zeros that are ready.
 cdef uint64_t ahead_size(const ahead_t *ahead) noexcept nogil
-# Writes `size` bytes of zeros to the next of them.  0: there is nothing to do, or there are to be no more.
+# Writes `size` bytes of zeros to the next of them.  0: there is nothing to do, or the disk refuses it; it is asked again
+# later.
 cdef int ahead_write(ahead_t *ahead, const char *zeros, uint64_t size) noexcept nogil
 # A file that is ready; -1 = none is.  It is the caller's to close.
 cdef int ahead_take(ahead_t *ahead) noexcept nogil

@@ -27,7 +27,10 @@ cdef uint64_t ahead_size(const ahead_t *ahead) noexcept nogil:
 
 
 cdef int ahead_write(ahead_t *ahead, const char *zeros, uint64_t size) noexcept nogil:
-    if ahead.is_refused or ahead.count == AHEAD_FILES:
+    if ahead.rest:
+        ahead.rest -= 1
+        return 0
+    if ahead.count == AHEAD_FILES:
         return 0
     if ahead.fd < 0:
         ahead.fd = openat(ahead.directory_fd, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0o600)
@@ -38,7 +41,7 @@ cdef int ahead_write(ahead_t *ahead, const char *zeros, uint64_t size) noexcept 
     size = min(size, ahead.file_size - ahead.written)
     if ahead.fd < 0 or pwrite(ahead.fd, zeros, size, <int64_t>ahead.written) != <ssize_t>size or fdatasync(ahead.fd) != 0:
         ahead_drop(ahead)
-        ahead.is_refused = 1
+        ahead.rest = AHEAD_REST
         return 0
     ahead.written += size
     if ahead.written == ahead.file_size:

@@ -1,7 +1,7 @@
 """What the kernel is asked about the pages of a mapping, and whether a file has others than those in memory; and files that are in
 memory only.  Python has these only where the C library had them that it was built with, and that of uv and conda is old."""
 
-from libc.errno cimport errno
+from libc.errno cimport EAGAIN, errno
 from libc.stdlib cimport calloc, free
 
 
@@ -37,9 +37,13 @@ cdef extern from *:
     #include <malloc.h>
     #ifndef __GLIBC__                   /* others give back what is free without being asked */
     #define malloc_trim(kept) 0
+    #define mallopt(what, value) 0
+    #define M_ARENA_MAX 0
     #endif
     """
+    const int M_ARENA_MAX
     int malloc_trim(size_t kept) nogil
+    int mallopt(int what, int value) nogil
 
 cdef extern from "<unistd.h>" nogil:
     long syscall(long number, const char *name, unsigned int flags)
@@ -47,8 +51,10 @@ cdef extern from "<unistd.h>" nogil:
 cdef enum:
     MFD_CLOEXEC = 1
     MADV_REMOVE = 9
+    MADV_POPULATE_WRITE = 23    # Linux 5.14
     MADV_COLLAPSE = 25          # Linux 6.1; the C library may be older
     PAGE = 4096                 # no page is smaller; of larger ones mincore() tells fewer
+    HUGE_PAGE = 2 << 20
 
 
 def memory_file(const char *name) -> int:
@@ -73,6 +79,22 @@ def join(const unsigned char[::1] region not None, size_t begin, size_t end) -> 
     return errno if failed else 0
 
 
+def make_huge(const unsigned char[::1] region not None, size_t begin, size_t end) -> int:
+    """Has the kernel make huge pages of [begin, end), multiples of their size, where little or nothing has been written yet; it may
+    be written meanwhile, and then some stay as they are.  0, or the errno."""
+    cdef int failed = 0
+    cdef const unsigned char *at = &region[0] + begin
+    assert begin < end <= <size_t>region.shape[0]
+    with nogil:
+        while at < &region[0] + end and failed in (0, EAGAIN):
+            # It makes one only around a page that is there.
+            failed = errno if madvise(<void *>(at + HUGE_PAGE - PAGE), PAGE, MADV_POPULATE_WRITE) else 0
+            if not failed and madvise(<void *>at, HUGE_PAGE, MADV_COLLAPSE):
+                failed = errno
+            at += HUGE_PAGE
+    return 0 if failed == EAGAIN else failed
+
+
 def give_back(const unsigned char[::1] region not None, size_t begin, size_t end) -> int:
     """Gives the memory of [begin, end), whole pages of a file in memory, back to the system: they are zeros from now on, for all
     processes.  0, or the errno."""
@@ -81,6 +103,11 @@ def give_back(const unsigned char[::1] region not None, size_t begin, size_t end
     with nogil:
         failed = madvise(<void *>(&region[0] + begin), end - begin, MADV_REMOVE)
     return errno if failed else 0
+
+
+def keep_one_heap() -> None:
+    """Has all threads of this process use the same heap, from now on: each further one takes a megabyte."""
+    mallopt(M_ARENA_MAX, 1)
 
 
 def trim_heap() -> None:

@@ -174,6 +174,11 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
             tail.parts[count].iov_len = tail.file_size - after
             count += 1
             spare = 1
+    elif after < tail.written_to and tail.offset <= after // ALIGNMENT * ALIGNMENT < after:
+        # Zeros that were made long ago have left the kernel's cache: to write a part of their page it would first read it.
+        tail.parts[count].iov_base = tail.zeros
+        tail.parts[count].iov_len = min(ALIGNMENT - after % ALIGNMENT, tail.written_to - after)
+        count += 1
     if write_parts(tail, count, spare) != 0 or sync_file(tail) != 0:
         return -1
     tail.offset = after

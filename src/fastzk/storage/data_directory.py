@@ -74,8 +74,9 @@ class Identity:
 class DataDirectory:
     """A node's data directory, claimed for this process until close()."""
 
-    def __init__(self, path: str, node_id: int, identity: Identity, lock_fd: int) -> None:
+    def __init__(self, path: str, node_id: int, identity: Identity, lock_fd: int, *, is_new: bool = False) -> None:
         self.path = path
+        self.is_new = is_new
         self.node_id = node_id
         self.uid = identity.uid
         self.members = identity.members
@@ -95,8 +96,9 @@ class DataDirectory:
         except OSError as e:
             raise IdentityError(f"{path}: {_explain(e)}") from e
         try:
+            is_new = not os.path.exists(f"{path}/{IDENTITY_NAME}")
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
-            return cls(path, node_id, identity, lock_fd)
+            return cls(path, node_id, identity, lock_fd, is_new=is_new)
         except OSError as e:
             os.close(lock_fd)
             raise IdentityError(f"{e.filename or path}: {_explain(e)}") from e

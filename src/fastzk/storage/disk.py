@@ -15,11 +15,12 @@ import contextlib
 import errno
 import mmap
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Protocol
 
 from fastzk.storage._pages import is_memory, resident
+from fastzk.storage.extents import unwritten
 
 FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
@@ -159,6 +160,25 @@ class RealFile:
             self.sync()
         os.posix_fadvise(self._fd, 0, 0, os.POSIX_FADV_DONTNEED)
 
+    def lost_parts(self) -> list[tuple[int, int]]:
+        """Of a file that is settled: begin and end of what never reached the disk, and is refused for that reason.
+
+        Some kernels answer EIO there until the file system is mounted anew, and zeros from then on; others zeros at once.  What
+        was written and cannot be read is not among them."""
+        with _told(self.path, "look at its extents"):
+            parts = list(unwritten(self._fd, self.size()))
+        return [(begin, end) for begin, end in parts if not self._is_readable(begin, end)]
+
+    def _is_readable(self, begin: int, end: int) -> bool:
+        try:
+            for offset in range(begin, end, COPY_BYTES):
+                self.read(offset, min(COPY_BYTES, end - offset))
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            return False
+        return True
+
     def is_cached(self) -> bool:
         """Whether the kernel may still answer a read out of memory that is not the disk itself.
 
@@ -207,22 +227,27 @@ class RealDisk:
         file = self.open(path)
         try:
             file.settle()
-            if not file.is_cached():
-                return
+            is_cached = file.is_cached()  # before anything is read
+            lost = file.lost_parts()
         finally:
             file.close()
-        self._renew(path)
+        if is_cached or lost:
+            self._renew(path, lost)
 
-    def _renew(self, path: str) -> None:
-        """Puts a copy in a file's place: it has no past, so a sync of it that succeeds proves all of it."""
+    def _renew(self, path: str, lost: Sequence[tuple[int, int]]) -> None:
+        """Puts a copy in a file's place, with zeros for what is lost: it has no past, so a sync that succeeds proves all of it."""
         directory, _, name = path.rpartition("/")
         copy = f"{directory}/{COPY_PREFIX}{name}"
         with contextlib.suppress(FileNotFoundError):
             os.unlink(copy)
         old, new = self.open(path), self.open(copy, create=True)
         try:
-            for offset in range(0, old.size(), COPY_BYTES):
-                new.write(offset, old.read(offset, COPY_BYTES))
+            start, size = 0, old.size()
+            for stop, following in [*lost, (size, size)]:
+                for offset in range(start, stop, COPY_BYTES):
+                    new.write(offset, old.read(offset, min(COPY_BYTES, stop - offset)))
+                start = following
+            new.truncate(size)
             new.sync()
         finally:
             old.close()

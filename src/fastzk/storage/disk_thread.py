@@ -2,9 +2,10 @@
 
     thread = DiskThread()
     thread.submit(partial(vote.save, 7, 3))
-    thread.fd is readable: thread.take_done()       what each finished task has raised, oldest first
+    thread.fd is written to: thread.take_done()     what each finished task has raised, oldest first
 
-Rule: what a task touches is the thread's alone from its submit() until take_done() has told of it."""
+Rule: what a task touches is the thread's alone from its submit() until take_done() has told of it.
+Rule: fd is written to after a task is done, when take_done() may have told of it: it wakes, and being readable says nothing."""
 
 import collections
 import contextlib

@@ -37,10 +37,13 @@ class EmptyPages:
         # The kernel does not do it.
         self.is_refused = False
 
-    def tend(self) -> None:
-        """Gives something back, if there is something; the arena's writer calls it now and then."""
+    def tend(self, ready: int = 0) -> None:
+        """Gives something back, if there is something; the arena's writer calls it now and then.
+
+        ready: up to here memory is about to be used."""
         arena = self._arena
-        self._top = max(self._top, arena.used)
+        wanted = max(arena.used, ready)
+        self._top = max(self._top, wanted)
         if arena.applied_index == self._looked_index:
             if not self._is_trimmed:
                 self._is_trimmed = True
@@ -52,11 +55,11 @@ class EmptyPages:
         ranges = take_empty(arena)
         for begin, end in ranges or ():
             self._give_back(begin, end)
-        first, last = -(-arena.used // PAGE) * PAGE, -(-self._top // PAGE) * PAGE
+        first, last = -(-wanted // PAGE) * PAGE, -(-self._top // PAGE) * PAGE
         if first < last:
             self._top = max(first, last - PIECE)
             self._give_back(self._top, last)
-        elif ranges is None:
+        elif ranges is None and not ready:
             self._looked_index = arena.applied_index
 
     def _give_back(self, begin: int, end: int) -> None:

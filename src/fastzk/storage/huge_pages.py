@@ -1,6 +1,8 @@
 """Huge pages for the arena: a read of a large tree looks at places all over it, and the processor must find the page of each first.
 
 What is filled is joined into pages of 2 MiB, by a thread, while the tree is in use; and a snapshot is loaded into such pages.
+Those that a tree will fill next are made ready while it grows fast: else the processor stops at each small page that is new, which
+took a tenth of the nodes' time under a load of creates, in a virtual machine.
 The kernel does that for whoever asks (MADV_COLLAPSE, Linux 6.1), where its own automatic for shared memory is off, as it is by
 default.
 
@@ -15,7 +17,7 @@ from errno import EAGAIN, EBUSY, ENOMEM
 from typing import TYPE_CHECKING
 
 from fastzk._core.memory.arena import Arena
-from fastzk.storage._pages import join
+from fastzk.storage._pages import join, make_huge
 from fastzk.storage.shm import HUGE_PAGE
 
 if TYPE_CHECKING:
@@ -23,6 +25,8 @@ if TYPE_CHECKING:
 
 # Bytes that are joined at a time.  Trees that are smaller are found without: a processor knows the places of some 2,000 pages.
 PIECE = 16 << 20
+# A tree that has grown so much since the last look grows fast: some 5 MB a second.
+FAST = 1 << 20
 
 logger = logging.getLogger("fastzk.engine")
 
@@ -31,10 +35,7 @@ def prepare(region: Buffer, begin: int, end: int) -> None:
     """Gives [begin, end) of an arena, all zeros still and about to be filled, huge pages at once: each spares 512 faults."""
     begin, end = -(-begin // HUGE_PAGE) * HUGE_PAGE, end // HUGE_PAGE * HUGE_PAGE
     if begin < end:
-        view = memoryview(region)
-        for last in range(begin + HUGE_PAGE - 1, end, HUGE_PAGE):
-            view[last] = 0  # the kernel makes one only around a page that is there
-        join(view, begin, end)
+        make_huge(region, begin, end)
 
 
 class HugePages:
@@ -46,6 +47,10 @@ class HugePages:
         # Up to where each part of the arena has been joined.
         self._joined = [-(-begin // HUGE_PAGE) * HUGE_PAGE for begin, _ in arena.filled()]
         self._thread: threading.Thread | None = None
+        # Where the heap ended at the last look; up to where pages are ready, 0 when none are wanted.
+        self._seen = arena.used
+        self._is_fast = False
+        self.ready = 0
         # The kernel does not do it.
         self.is_refused = False
 
@@ -58,6 +63,18 @@ class HugePages:
         """Sees whether there is something to join; the arena's writer calls it now and then."""
         if self.is_refused or self.is_busy:
             return
+        end = self._arena.used
+        was_fast, self._is_fast, self._seen = self._is_fast, end - self._seen >= FAST, end
+        if self._is_fast:
+            begin = max(self.ready, -(-end // HUGE_PAGE) * HUGE_PAGE)
+            ready = min(end + PIECE, len(self._region)) // HUGE_PAGE * HUGE_PAGE
+            if begin < ready:
+                self._thread = threading.Thread(target=self._make_ready, args=(begin, ready), name="huge-pages", daemon=True)
+                self._thread.start()
+            return
+        if was_fast:
+            return  # who gives memory back is to hear how much is ready
+        self.ready = 0
         for part, (_, end) in enumerate(self._arena.filled()):
             begin = self._joined[part]
             if end - begin >= PIECE:
@@ -65,14 +82,22 @@ class HugePages:
                 self._thread.start()
                 return
 
+    def _make_ready(self, begin: int, end: int) -> None:
+        error = make_huge(self._region, begin, end)
+        self.ready = 0 if error else end  # where memory is short the tree goes on page by page
+        self._hear(error)
+
+    def _hear(self, error: int) -> None:
+        """What the kernel has answered.  Short of free pages it is asked again later."""
+        if error not in (0, EAGAIN, EBUSY, ENOMEM):
+            self.is_refused = True
+            logger.info("the kernel makes no huge pages of the arena: %s", os.strerror(error))
+
     def _join(self, part: int, begin: int, end: int) -> None:
         while end - begin >= PIECE:
             error = join(self._region, begin, begin + PIECE)
-            if error in (EAGAIN, EBUSY, ENOMEM):
-                return  # it is to be tried again, when pages are free
             if error:
-                self.is_refused = True
-                logger.info("the kernel makes no huge pages of the arena: %s", os.strerror(error))
+                self._hear(error)
                 return
             begin += PIECE
             self._joined[part] = begin

@@ -5,6 +5,8 @@ from fastzk._core.apply.blocks cimport BlockInfo, check
 from fastzk.raft.messages cimport Range
 from fastzk.storage.segments cimport BlockIndex, End
 
+cdef Py_ssize_t BLOCKS_IN_FLIGHT_MAX
+
 
 cdef class Done:
     cdef public long long last_index
@@ -25,6 +27,8 @@ cdef class SegmentLog:
     cdef object _file
     cdef object _membership_indexes
 
+    cdef add(self, BlockInfo block, segment, offset)
+
 
 cdef class LogWriter:
     cdef readonly SegmentLog log
@@ -43,7 +47,7 @@ cdef class LogWriter:
     cpdef bint is_appending(self) except -1
     cpdef set_awaited(self, bint is_awaited)
 
-    @cython.locals(log=SegmentLog, done=Done)
+    @cython.locals(log=SegmentLog, done=Done, finished=list, number=Py_ssize_t)
     cpdef take_done(self)
 
     @cython.locals(payloads=list)

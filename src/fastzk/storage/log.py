@@ -175,6 +175,13 @@ class SegmentLog:
             place = stop
         return found
 
+    def add(self, block: BlockInfo, segment: int, offset: int) -> None:
+        """The writer's: the next block is on the disk, at this place."""
+        if not self.segments or segment != self.segments[-1]:
+            self.segments.append(segment)
+        self.blocks.append(block.first_index, block.first_zxid, segment, offset, block.size)
+        self.end.advance(block)
+
     def close(self) -> None:
         """Closes the file that was read last."""
         if self._file is not None:
@@ -317,6 +324,11 @@ class LogWriter:
         failed = self._appender.error
         return None if failed is None else LogFailed(*failed)
 
+    def raise_failure(self) -> None:
+        """Raises LogFailed when the log thread has ended, whether anything was queued or not."""
+        if (failed := self.error) is not None:
+            raise failed
+
     @property
     def lacks_room(self) -> bool:
         """Whether the disk is full, and what was queued waits for room."""
@@ -359,7 +371,8 @@ class LogWriter:
 
         Raises ValueError, with nothing queued, for a payload that is no right block, or not the range's, or does not
         follow."""
-        checked: list[tuple[BlockInfo, Payload]] = []
+        blocks: list[BlockInfo] = []
+        payloads: list[Payload] = []
         end = self.queued_end.copy()
         for entries in ranges:
             block = check(entries.payload)
@@ -370,16 +383,14 @@ class LogWriter:
             if reason is not None:
                 raise ValueError(f"range {entries.first_index}..{entries.last_index}: {reason}")
             end.advance(block)
-            checked.append((block, entries.payload))
+            blocks.append(block)
+            payloads.append(entries.payload)
         self.queued_end = end
         if self._held:
-            self._held += checked
-            return
-        payloads: list[Payload] = []
-        for block, payload in checked:
-            self._in_flight.append(block)
-            payloads.append(payload)
-        self._appender.append(payloads)
+            self._held += zip(blocks, payloads, strict=True)
+        else:
+            self._in_flight.extend(blocks)
+            self._appender.append(payloads)
 
     def end_before(self, index: int) -> End | None:
         """Where the log ends if it ends before index, of all that is queued; None if that is inside a block."""
@@ -439,22 +450,20 @@ class LogWriter:
             return None
         finished, syncs, sync_ns = taken or ([], 0, 0)
         log = self.log
-        for place in finished:
-            item = self._in_flight.pop(0)
+        for number, place in enumerate(finished):
+            item = self._in_flight[number]
             if place is None:
                 assert not isinstance(item, BlockInfo), f"{item} was reported without its place"
                 continue
             assert isinstance(item, BlockInfo), f"{item} was reported with a place"
             segment, offset = place
-            if not log.segments or segment != log.segments[-1]:
-                log.segments.append(segment)
-            log.blocks.append(item.first_index, item.first_zxid, segment, offset, item.size)
-            log.end.advance(item)
-        failed = self.error
-        if failed is not None:
+            log.add(item, segment, offset)
+        del self._in_flight[: len(finished)]
+        if self._appender.error is not None:
             self._has_failed = True
-            raise failed
-        self._release()
+            self.raise_failure()
+        if self._held:
+            self._release()
         if not finished:
             return None
         if not self._held:

@@ -2,6 +2,8 @@
 
 cimport cython
 from fastzk._core.apply.blocks cimport BlockInfo
+from fastzk.storage._columns cimport add_block
+from libc.stdint cimport uint32_t, uint64_t
 
 
 cdef class End:
@@ -22,5 +24,6 @@ cdef class BlockIndex:
     cdef readonly object segment
     cdef readonly object offset
     cdef readonly object size
+    cdef tuple _columns
 
-    cpdef append(self, first_index, first_zxid, segment, offset, size)
+    cpdef append(self, uint64_t first_index, uint64_t first_zxid, uint64_t segment, uint32_t offset, uint32_t size)

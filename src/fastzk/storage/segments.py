@@ -17,6 +17,7 @@ from bisect import bisect_right
 from dataclasses import dataclass, field, replace
 
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
+from fastzk.storage._columns import add_block
 from fastzk.storage._scan import take_records
 from fastzk.storage._tail import fnv1a
 from fastzk.storage.disk import Disk, File
@@ -153,16 +154,13 @@ class BlockIndex:
         self.segment = array("Q")  # its first index
         self.offset = array("I")
         self.size = array("I")
+        self._columns = (self.first_index, self.first_zxid, self.segment, self.offset, self.size)
 
     def __len__(self) -> int:
         return len(self.first_index)
 
     def append(self, first_index: int, first_zxid: int, segment: int, offset: int, size: int) -> None:
-        self.first_index.append(first_index)
-        self.first_zxid.append(first_zxid)
-        self.segment.append(segment)
-        self.offset.append(offset)
-        self.size.append(size)
+        add_block(self._columns, first_index, first_zxid, segment, offset, size)
 
     def find(self, index: int) -> int:
         """The place of the last block that begins at or before index; -1 if none does."""
@@ -170,7 +168,7 @@ class BlockIndex:
 
     def keep(self, start: int, stop: int) -> None:
         """Forgets all but the blocks at places start to stop."""
-        for column in (self.first_index, self.first_zxid, self.segment, self.offset, self.size):
+        for column in self._columns:
             del column[stop:]
             del column[:start]
 
