@@ -74,9 +74,11 @@ class Address(NamedTuple):
             return False
 
 
-def parse_address(text: str, default_port: int | None = None, schemes: Collection[str] = NATIVE_SCHEMES) -> Address:
-    """One address.  default_port: where it may be left out.  Raises AddressError."""
-    example = f"127.0.0.1:{default_port or 2181}"
+def parse_address(
+    text: str, default_port: int | None = None, schemes: Collection[str] = NATIVE_SCHEMES, usual_port: int = 2181
+) -> Address:
+    """One address.  default_port: where it may be left out.  usual_port: for the example.  Raises AddressError."""
+    example = f"127.0.0.1:{default_port or usual_port}"
     try:
         place = _without_scheme(text, schemes).strip().rstrip("/").rstrip()
         if "/" in place:

@@ -282,10 +282,13 @@ class NodeConfig:
 OPTIONS: Mapping[str, Option] = {each.name: each.metadata["option"] for each in fields(NodeConfig) if "option" in each.metadata}
 
 
+_USUAL_PORTS = {"--peers": 2881, "--native": 2281, "--zk-tls": 2182, "--admin": 8080, "--metrics": 7000}
+
+
 def parse_address(text: str, option: str, schemes: Collection[str] = addresses.NATIVE_SCHEMES) -> Address:
     """`host:port` as an Address.  Raises ConfigError."""
     try:
-        return addresses.parse_address(text, schemes=schemes)
+        return addresses.parse_address(text, schemes=schemes, usual_port=_USUAL_PORTS.get(option.partition(":")[0], 2181))
     except AddressError as error:
         raise ConfigError(f"{option}: {error}") from None
 
@@ -361,6 +364,10 @@ def parse_peers(text: str, node_id: int, *, is_consented: bool = False) -> tuple
             if role not in ("observer", "participant"):
                 raise ConfigError(f"--peers: node {peer_id}: {role!r} is neither observer nor participant")
             where = place
+        if re.fullmatch(r"[^:]+:\d+:\d+", where):
+            raise ConfigError(
+                f"--peers: node {peer_id}: {where!r} has two ports, and there is none for elections here: one will do"
+            )
         address = parse_listen(where, f"--peers: node {peer_id}", is_consented=is_consented)
         if address.folded in [each.folded for each in peers.values()]:
             raise ConfigError(f"--peers: {address} is listed twice")

@@ -100,6 +100,7 @@ class Bench:
         client = socket.socket(listener.family)
         self.clients.append(client)
         client.settimeout(5)
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # else what is short waits for an ACK, which may take 40 ms
         client.connect(listener.getsockname())
         accepted = self.stat("accepted")
         for _ in range(100):

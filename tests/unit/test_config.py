@@ -313,3 +313,32 @@ def test_secrets_are_not_told(tmp_path: Path) -> None:
     config = parse_arguments(["--sasl-users", str(users)])
     assert config.sasl_users == {"bob": "top-secret"}
     assert "top-secret" not in repr(config)
+
+
+@pytest.mark.parametrize(
+    ("option", "given", "asked"),
+    [
+        ("--max-request-bytes", "40MB", "'40MB': must be a whole number of bytes, without the unit"),
+        ("--snapshot-log-mib", "64MiB", "'64MiB': must be a whole number of MiB, without the unit"),
+        ("--snapshot-entries", "many", "'many': must be a whole number"),
+    ],
+)
+def test_a_number_with_a_unit_is_told_which_unit_counts(
+    capsys: pytest.CaptureFixture[str], option: str, given: str, asked: str
+) -> None:
+    with pytest.raises(SystemExit):
+        parse_arguments([option, given])
+    said = capsys.readouterr().err
+    assert f"argument {option}: {asked} (" in said
+    assert said.count("\n") == 1
+
+
+def test_an_option_that_is_not_there_is_told_with_the_one_that_was_meant(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit):
+        parse_arguments(["--datadir", "x"])
+    assert "there is no option --datadir; did you mean --data-dir?" in capsys.readouterr().err
+
+
+def test_a_second_port_as_zookeeper_has_it_is_told_to_be_needless() -> None:
+    with pytest.raises(ConfigError, match="has two ports, and there is none for elections here"):
+        parse_arguments(["--peers", "1=127.0.0.1:2891:3888"])

@@ -70,7 +70,8 @@ def test_named_cores_are_taken_as_they_are_named(monkeypatch: pytest.MonkeyPatch
     assert str(node) == "engine on core 5, worker1 on core 2"
     few = Cores(config(5, 2, workers=2), 1)
     assert few.of("engine") == [5, 2]
-    assert str(few) == "engine and 2 worker(s) share cores 5,2: there are fewer cores than processes"
+    assert str(few).startswith("engine and 2 worker(s) share cores 5,2: there are fewer cores than processes; ")
+    assert str(few).endswith("; the engine's first thread keeps to core 2")
 
 
 def test_under_a_quota_the_kernel_places(groups: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -228,6 +228,8 @@ def test_credentials_are_asked_of_python() -> None:
 
 # --- who shows that he is there
 
+KERNEL_TIMERS_MS = 300  # a delayed ACK, and the first probe of a closed window, come within 200
+
 
 def through_tcp(bench: Bench) -> socket.socket:
     return bench.call(bench.listener)
@@ -265,12 +267,15 @@ def test_a_client_that_takes_what_it_is_sent_or_pings_is_alive(bench: Bench, com
         (facts,) = bench.server.describe()
         return facts["heard_ms"]
 
-    silent = heard()
-    assert heard() == heard() == silent
+    def fallen_silent() -> int:
+        """The same, once the kernel has stopped moving bytes by its own timers."""
+        wait_until(lambda: heard() < time.monotonic_ns() // 1_000_000 - KERNEL_TIMERS_MS)
+        return heard()
+
+    silent = fallen_silent()
     client.sendall(said(frames.frame(struct.pack(">ii", -2, 11))))
-    pinged = heard()
-    assert pinged > silent
-    assert heard() == pinged
+    wait_until(lambda: heard() > silent)
+    pinged = fallen_silent()
     assert client.recv(1 << 20)
     wait_until(lambda: heard() > pinged)
 

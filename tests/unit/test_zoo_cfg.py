@@ -18,8 +18,9 @@ from hypothesis import strategies as st
 from fastzk import defs
 from fastzk.config import Address, ConfigError, HttpPort, NodeConfig
 from fastzk.node.main import _configuration, _parser, main, parse_arguments
-from fastzk.node.process.zoo_cfg import ZooCfg, read_zoo_cfg, settings_of
-from fastzk.node.process.zoo_keys import BY_NAME, ROWS, Fate, meant, row_of
+from fastzk.node.process.zoo_cfg import read_zoo_cfg, settings_of
+from fastzk.node.process.zoo_keys import BY_NAME, ROWS, meant, row_of
+from fastzk.node.process.zoo_result import Fate, ZooCfg
 from fastzk.node.process.zoo_variables import EXTRA, NUMBERS, SERVERS
 from fastzk.node.process.zoo_variables import KEYS as KEYS_OF_IMAGES
 from fastzk.node.security.credentials import digest_of
@@ -117,6 +118,13 @@ def test_a_file_of_notepad() -> None:
     config = configured(sample("windows-crlf-bom.cfg"), None)
     assert (config.node_id, config.peers, config.tick_time_ms, config.zk) == (1, {}, 2500, Address("0.0.0.0", 2181))
     assert config.data_dir == Path("C:/zk/data/fastzk")
+    remarks = [
+        remark.text
+        for remark in read_zoo_cfg(
+            "zoo.cfg", lambda path: sample("windows-crlf-bom.cfg") if path == "zoo.cfg" else None, 1, {}
+        ).remarks
+    ]
+    assert any("is a path of Windows" in each for each in remarks)
     logs = {each.key: each.value for each in settings_of(sample("windows-crlf-bom.cfg"), "zoo.cfg")}["dataLogDir"]
     assert logs == r"D:\zk\log"
 

@@ -9,8 +9,9 @@ import os
 import shlex
 import signal
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from typing import Any, NoReturn
 
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy must not start threads in a process that forks
 
@@ -47,8 +48,7 @@ from fastzk.node.process.cores import quota
 from fastzk.node.process.restart import VARIABLE
 from fastzk.node.process.settings import settings_of, write_settings
 from fastzk.node.process.supervisor import Supervisor, check_tls_files
-from fastzk.node.process.zoo_cfg import ZooCfg, load
-from fastzk.node.process.zoo_keys import Fate
+from fastzk.node.process.zoo_result import Fate, ZooCfg
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, SecretFile, read_super_digest, read_super_digests, read_users
 from fastzk.storage.data_directory import IdentityError
 from fastzk.version import VERSION
@@ -92,7 +92,11 @@ def _with_file(arguments: Sequence[str], is_import: bool = False) -> tuple[argpa
     parser = _parser()
     given = parser.parse_args(arguments, argparse.Namespace(id=None))  # without its default: myid counts where --id is not given
     path = given.check or given.config
-    zoo = load(path, given.id, given.data_dir, is_import, is_check=bool(given.check)) if path else ZooCfg()
+    zoo = ZooCfg()
+    if path:
+        from fastzk.node.process.zoo_cfg import load  # with all that ZooKeeper knows of
+
+        zoo = load(path, given.id, given.data_dir, is_import, is_check=bool(given.check))
     return parser.parse_args([*zoo.words, *arguments]), zoo
 
 
@@ -208,9 +212,25 @@ def _check_listeners(listeners: Mapping[str, Address | None]) -> None:
         seen.append(address.folded)
 
 
+class _Parser(argparse.ArgumentParser):
+    """Tells of a mistake in one line, and what may have been meant."""
+
+    def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
+        options, unknown = self.parse_known_args(args, namespace)
+        if unknown:
+            import difflib  # only who mistypes waits for it
+
+            near = difflib.get_close_matches(unknown[0].partition("=")[0], self._option_string_actions, 1)
+            self.error(f"there is no option {unknown[0]}" + (f"; did you mean {near[0]}?" if near else ""))
+        return options
+
+    def error(self, message: str) -> NoReturn:
+        self.exit(2, f"{self.prog}: error: {message} (--help lists all options)\n")
+
+
 def _parser() -> argparse.ArgumentParser:
     """The options, as `--help` tells them."""
-    parser = argparse.ArgumentParser(
+    parser = _Parser(
         prog="fastzk-node",
         description="One node of a fastzk ensemble: ZooKeeper's data model and guarantees.",
         epilog=_EPILOG,
@@ -300,7 +320,20 @@ def _add_field(group: argparse._ActionsContainer, field: str, option: Option) ->
         default = option.default // option.size
         metavar = {"milliseconds": "MS", "MiB": "MIB"}.get(option.unit, "N")
         # Where the default is none of the values, it means that nothing was asked for.
-        add(default=default if default >= option.least else argparse.SUPPRESS, type=int, metavar=metavar)
+        add(default=default if default >= option.least else argparse.SUPPRESS, type=_number(option.unit), metavar=metavar)
+
+
+def _number(unit: str) -> Callable[[str], int]:
+    """Reads what an option is given that counts in this unit."""
+
+    def read(text: str) -> int:
+        try:
+            return int(text)
+        except ValueError:
+            asked = f"a whole number of {unit}, without the unit" if unit else "a whole number"
+            raise argparse.ArgumentTypeError(f"{text!r}: must be {asked}") from None
+
+    return read
 
 
 def _add_security_options(group: argparse._ActionsContainer) -> None:

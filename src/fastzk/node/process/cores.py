@@ -73,6 +73,8 @@ class Cores:
         if len(self.of("engine")) < len(self._cores):
             return ", ".join(f"{name} on core {cores[0]}" for name, cores in self._shares.items())
         why = "there are fewer cores than processes" if self._is_pinned else "the kernel places them"
+        if self._place is not None and len(self._cores) > 1:
+            why += f"; the engine's first thread keeps to core {self._cores[self._place % len(self._cores)]}"
         return f"engine and {len(self._names) - 1} worker(s) share cores {','.join(map(str, self._cores))}: {why}"
 
     def _share(self) -> tuple[list[int], dict[str, list[int]]]:

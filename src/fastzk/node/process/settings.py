@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fastzk.config import NodeConfig
-from fastzk.node.process.zoo_cfg import ZooCfg
+from fastzk.node.process.zoo_result import ZooCfg
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE
 
 _NAME = "settings"

@@ -13,11 +13,9 @@ import errno
 import logging
 import os
 import selectors
-import shutil
 import signal
 import socket
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -168,6 +166,8 @@ class Supervisor:
         Does not return when the engine asked to be started anew: then this process begins again."""
         child.raise_descriptor_limit()
         self._open_audit_log()
+        if self._directory.is_new:
+            logger.info("%s: is new, and holds no data", self._config.data_dir.absolute())
         logger.info("%s", self._cores)
         with selectors.DefaultSelector() as selector:
             self._wakeup.setblocking(False)
@@ -201,6 +201,8 @@ class Supervisor:
             self._wakeup_write.close()
         self._close_listeners()
         if self._run_elsewhere:
+            import shutil  # hardly ever needed, and with a megabyte of its own
+
             shutil.rmtree(self._run_elsewhere, ignore_errors=True)
         self._directory.close()
         if self._status == STATUS_RESTART:
@@ -245,6 +247,8 @@ class Supervisor:
             self._run_fd = _open_emptied(path)
             if not _has_sockets(self._run_fd):
                 os.close(self._run_fd)
+                import tempfile  # with shutil
+
                 path = self._run_elsewhere = Path(tempfile.gettempdir(), f"fastzk-{self._directory.uid:016x}")
                 self._run_fd = _open_emptied(path)
                 if os.fstat(self._run_fd).st_uid != os.geteuid():
@@ -529,7 +533,8 @@ class Supervisor:
         if config.log_format == "json":
             logger.info("%s", text)
         else:
-            print(text, flush=True)
+            sys.stdout.write(f"{text}\n")  # in one piece: the log may go to the same file
+            sys.stdout.flush()
 
     def _told(self, name: str, address: Address) -> str:
         """Where it listens; for a name its addresses, too."""

@@ -12,7 +12,6 @@ import io
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path, PurePath
 from typing import NamedTuple
@@ -22,7 +21,8 @@ from fastzk.addresses import Address, AddressError, parse_address
 from fastzk.config import DIGEST_ALGORITHMS, OPTIONS, ConfigError, check_node_id
 from fastzk.limits import FRAME_BYTES_MAX, REQUEST_BYTES_MAX
 from fastzk.node.process.zoo_flags import JAVA_ENV, Setting, flags_of
-from fastzk.node.process.zoo_keys import Fate, meant, row_of
+from fastzk.node.process.zoo_keys import meant, row_of
+from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.node.process.zoo_variables import are_given, number_of, settings_of_variables
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, read_super_digest
 from fastzk.text_files import text_of
@@ -57,13 +57,6 @@ _PROVIDERS = re.compile(r"org\.apache\.zookeeper\.server\.auth\.(SASL|X509|Diges
 _OPTIONS = {option.name: option for option in OPTIONS.values()}
 
 
-class Remark(NamedTuple):
-    """What is to be said of a line.  Never its value, which may be a secret."""
-
-    fate: Fate
-    text: str
-
-
 class Server(NamedTuple):
     """What a server line says."""
 
@@ -72,25 +65,6 @@ class Server(NamedTuple):
     is_observer: bool
     client: Address | None
     secure: Address | None
-
-
-@dataclass(slots=True)
-class ZooCfg:
-    """What a file comes to."""
-
-    words: list[str] = field(default_factory=list)  # options of fastzk-node
-    origins: dict[str, str] = field(default_factory=dict)  # the line of each; some it has without a line
-    clear_ports: frozenset[str] = frozenset()  # what may listen beyond loopback: the file says so by naming the port
-    super_digest: str = field(default="", repr=False)
-    data_dir: str = ""
-    log_dir: str = ""  # ZooKeeper's dataLogDir, if it has one
-    remarks: list[Remark] = field(default_factory=list)
-
-    def check(self) -> None:
-        """Raises ConfigError with what the node must not start with."""
-        if refused := [remark.text for remark in self.remarks if remark.fate is Fate.REFUSED]:
-            more = f" (and {len(refused) - 1} more, which --check lists)" if refused[1:] else ""
-            raise ConfigError(refused[0] + more)
 
 
 def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: bool = False, is_check: bool = False) -> ZooCfg:
@@ -372,6 +346,9 @@ class _Reader:
             self._found.data_dir = str(PurePath(directory) / DATA_NAME)
             self._found.log_dir = self._value("dataLogDir")
             self._say("--data-dir", self._found.data_dir, "dataDir")
+            if re.match(r"[A-Za-z]:[\\/]", directory):
+                text = f"dataDir: {directory} is a path of Windows, so it lies below the current directory: set another"
+                self._remark(Fate.MISSING, self._settings["dataDir"].where, text)
         may_stand_alone = self._is_true("standaloneEnabled", default=True)
         if len(servers) > 1 or (servers and not may_stand_alone):
             peers = (f"{number}={each.peer}{':observer' if each.is_observer else ''}" for number, each in servers.items())

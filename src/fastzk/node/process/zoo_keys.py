@@ -5,16 +5,8 @@ from __future__ import annotations
 import difflib
 from collections.abc import Mapping
 from dataclasses import dataclass
-from enum import StrEnum
 
-
-class Fate(StrEnum):
-    """What a key can come to."""
-
-    FOLLOWED = "followed"
-    NEEDLESS = "not needed"  # all is as well without it
-    MISSING = "not there"  # somebody may miss it; nothing is unsafe without it
-    REFUSED = "refused"  # the node does not start: what was asked for protects something
+from fastzk.node.process.zoo_result import Fate
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +30,7 @@ ROWS = (
         "`--peers` with the first port of each; client ports behind `;` are `--zk`, `--zk-tls` and `--client-address`",
     ),
     Row("dynamicConfigFile", _F, "the server lines are read from there"),
-    Row("standaloneEnabled", _F, "`false`: a single server line is an ensemble of one, which can grow"),
+    Row("standaloneEnabled", _F, "where it is `false`, a single server line is an ensemble of one, which can grow"),
     Row("dataDir", _F, "`--data-dir` is `fastzk` in it, `--id` is `myid` in it"),
     Row("dataLogDir", _N, "log and snapshots are together; `--data-dir` puts both elsewhere"),
     Row("clientPort clientPortAddress", _F, "`--zk`; all addresses where none is said"),

@@ -17,7 +17,6 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 
 from fastzk.config import ConfigError
-from fastzk.node.security.credentials import digest_of
 from fastzk.text_files import lines_of
 
 SUPER_DIGEST_VARIABLE = "FASTZK_SUPER_DIGEST"
@@ -98,8 +97,12 @@ def read_super_digest(path: str, environment: Mapping[str, str], algorithm: str 
         where = SUPER_DIGEST_VARIABLE
         lines = list(filter(None, [environment.get(SUPER_DIGEST_VARIABLE, "").strip()]))
     digests = [_PROPERTY.sub("", line, count=1) for line in lines]
+    if not path and not digests:
+        return ""
+    from fastzk.node.security.credentials import digest_of  # with OpenSSL, whose 3 MB an engine can do without
+
     example = digest_of("super:admin", algorithm)
-    if (path or digests) and not (len(digests) == 1 and _has_form(digests[0], example)):
+    if not (len(digests) == 1 and _has_form(digests[0], example)):
         command = f"openssl dgst -{algorithm.lower().replace('sha-', 'sha')} -binary"
         how_to = f"`printf %s super:PASSWORD | {command} | base64 -w0` gives what stands behind `super:`"
         raise ConfigError(f"{where}: expected one line such as {example}; {how_to}")

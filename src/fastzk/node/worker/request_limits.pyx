@@ -57,7 +57,7 @@ cdef bint limits_set(limits_t *l, const char *path, uint32_t path_size, const ch
         limit.under_way = 0
         if limit.name is NULL:
             place = i if place < 0 else place
-        elif (limit.size == name_size and memcmp(limit.name, name, name_size) == 0 and is_client == (l.of_clients >> i & 1)):
+        elif (limit.size == name_size and memcmp(limit.name, name, name_size) == 0 and is_client == <int>(l.of_clients >> i & 1)):
             free(limit.name)
             limit.name = NULL
             l.count -= 1
@@ -155,7 +155,7 @@ cdef bint limits_permit(limits_t *l, uint64_t which, bint is_write, uint64_t now
             continue
         limit = &l.limits[i]
         if limit.per_second >= 0:
-            limit.left = min(limit.per_second * 1000, limit.left + <int64_t>min(now_ms - limit.filled_ms, 1000) * limit.per_second)
+            limit.left = min(limit.per_second * 1000, limit.left + <int64_t>min(now_ms - limit.filled_ms, 1000u) * limit.per_second)
             limit.filled_ms = now_ms
             if limit.left < 1000:
                 return False

@@ -80,7 +80,7 @@ cdef class TlsClients:
             self.shakes_left -= 1
         try:
             while size and not end.has_ended:
-                piece = min(size, FED_BYTES)
+                piece = min(size, <size_t>FED_BYTES)
                 end.unseal(at, piece, &self.plain)
                 at += piece
                 size -= piece
@@ -161,7 +161,7 @@ cdef class TlsClients:
                 is_sealed = self.seal(t, buffer_begin(&self.framed), buffer_live(&self.framed))
                 buffer_clear(&self.framed)
             else:
-                t.owed = min(size - gone[0], SEALED_BYTES)
+                t.owed = min(size - gone[0], <size_t>SEALED_BYTES)
                 if not t.owed:
                     return 0
                 is_sealed = self.seal(t, output + gone[0], t.owed)

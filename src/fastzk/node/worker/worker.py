@@ -41,6 +41,7 @@ from fastzk.node.worker.client_balancer import ClientBalancer
 from fastzk.node.worker.engine_link import EngineLink, LinkError
 from fastzk.node.worker.listing import local_sessions
 from fastzk.node.worker.serve import Server
+from fastzk.node.worker.zmtp_client import stranger_count
 from fastzk.storage.shm import map_aligned, map_shared
 from fastzk.transport.rings import map_rings
 from fastzk.wire.jute import IDS, STRINGS, decode_fields
@@ -132,6 +133,7 @@ class Worker:
         self._lag_checks = 0
         # Connections refused when that was logged last, how many of them for want of a descriptor; and when it may be logged again.
         self._refused = self._exhausted = self._refused_ms = 0
+        self._strangers = self._strangers_ms = 0
         # The engine's ticks at the last look, how often they were the same, and whether that is too often to serve anybody.
         self._ticks = self._still_checks = 0
         self._is_engine_still = False
@@ -349,6 +351,7 @@ class Worker:
                 self._count_local_sessions()
                 self._check_lag()
                 self._tell_refused()
+                self._tell_strangers()
                 self._look_at_certificates()
                 loop.second()
         self._end()
@@ -434,6 +437,17 @@ class Worker:
             why = "there were too many"
         logger.warning("worker %d has refused %d connections: %s", self._config.worker, refused - self._refused, why)
         self._refused, self._exhausted, self._refused_ms = refused, exhausted, now_ms + REFUSED_MS
+
+    def _tell_strangers(self) -> None:
+        """Logs that clients came to the wrong port, once in REFUSED_MS: they are told nothing that they would understand."""
+        strangers, now_ms = stranger_count(), _monotonic_ms()
+        if strangers != self._strangers and now_ms >= self._strangers_ms:
+            logger.warning(
+                "a client of ZooKeeper's protocol came to the port of fastzk's own (--native) and was sent away: its port is "
+                "that of --zk (%d of them so far)",
+                strangers,
+            )
+            self._strangers, self._strangers_ms = strangers, now_ms + REFUSED_MS
 
     def _check_lag(self) -> None:
         """Raises LinkError when the engine has given this worker up: nothing comes any more, so no hole would be seen.

@@ -1,1 +1,3 @@
-# For compiled code only: see zmtp_client.pxd.
+# All else is for compiled code: see zmtp_client.pxd.
+
+def stranger_count() -> int: ...

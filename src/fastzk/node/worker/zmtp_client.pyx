@@ -18,7 +18,7 @@ from fastzk.transport._linux cimport MSG_DONTWAIT, MSG_NOSIGNAL, send
 from fastzk.transport._zmtp cimport FRAME_COMMAND, FRAME_LONG, FRAME_MORE, GREETING_BYTES
 from fastzk.node.worker.connection cimport SENT_BYTES_MAX
 from libc.errno cimport EAGAIN, EINTR, errno
-from libc.stdint cimport uint8_t
+from libc.stdint cimport uint8_t, uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp, memcpy, memset
 
@@ -48,6 +48,15 @@ cdef const char *WELCOME_TEXT = WELCOME
 cdef size_t WELCOME_BYTES = len(WELCOME)
 NATIVE_REFUSAL = REFUSAL
 NATIVE_REFUSAL_BYTES = len(REFUSAL)
+
+
+# Connections that have begun as those of ZooKeeper's protocol do, with a length.
+cdef uint64_t strangers = 0
+
+
+def stranger_count() -> int:
+    """How many there were."""
+    return strangers
 
 
 cdef native_t *native_new() noexcept nogil:
@@ -106,6 +115,8 @@ cdef int take_greeting(native_t *n, const char **at, size_t *size) noexcept nogi
     cdef size_t more = min(size[0], GREETING_BYTES - buffer_live(&n.got))
     cdef const uint8_t *said
     cdef size_t live
+    global strangers
+    strangers += buffer_live(&n.got) == 0 and at[0][0] == 0
     buffer_append(&n.got, at[0], more)
     pass_by(at, size, more)
     said = <const uint8_t *>buffer_begin(&n.got)
@@ -178,7 +189,7 @@ cdef size_t message_bytes(native_t *n, const char *output, size_t size) noexcept
     cdef size_t used = 0
     cdef size_t frame
     if n.split:
-        used = min(n.split, MESSAGE_BYTES)
+        used = min(n.split, <size_t>MESSAGE_BYTES)
         n.split -= used
         return used
     if size <= MESSAGE_BYTES:
