@@ -38,7 +38,7 @@ COMPILED = {**BOTH, "wraparound": False, "cdivision": True, "boundscheck": CHECK
 # What is also run as Python must mean the same here; what an `int` is in C the .pxd says, not the annotation.
 PYTHON = {**BOTH, "annotation_typing": False, "infer_types": True}
 # It runs once per turn, when others have used the caches: small is fast.  The warnings are of what Cython makes of Python's `==`.
-SMALL = ["-Os", "-Wno-sign-compare", "-Wno-array-bounds"] if MODE == "release" else ["-Wno-sign-compare"]
+SMALL = ["-Os", "-Wno-sign-compare", "-Wno-array-bounds", "-Wno-stringop-overread"] if MODE == "release" else ["-Wno-sign-compare"]
 
 
 def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:

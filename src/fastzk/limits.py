@@ -118,6 +118,9 @@ TICK_MS = 50
 ELECTION_TICKS = 16
 HEARTBEAT_TICKS = 4
 
+# A leader tells who has said nothing for longer than this, in ticks: twice it was to answer.
+SILENT_TICKS = 2 * HEARTBEAT_TICKS
+
 # So many ticks between two looks at what is in no hurry: an idle node is to cost next to nothing.
 TEND_TICKS = 4
 

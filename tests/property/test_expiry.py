@@ -1,6 +1,7 @@
-"""Goal: a session expires in (timeout, timeout + bucket] after it was last heard of, and never otherwise.
+"""Goal: a session expires in (timeout, timeout + bucket] after it was last heard of, and never otherwise; lost news lengthens that
+once.
 
-Method: random histories of put, touch, remove and time against a twin that keeps one number per session."""
+Method: random histories of put, touch, remove, loss and time against a twin that keeps a few numbers per session."""
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -13,6 +14,7 @@ STEPS = st.lists(
         st.tuples(st.just("put"), st.integers(1, 5), st.sampled_from([4000, 10_000, 40_000])),
         st.tuples(st.just("touch"), st.integers(1, 6), st.just(0)),
         st.tuples(st.just("remove"), st.integers(1, 6), st.just(0)),
+        st.tuples(st.just("lose"), st.just(0), st.just(0)),
         st.tuples(st.just("wait"), st.just(0), st.integers(0, 6000)),
     ),
     max_size=60,
@@ -26,28 +28,39 @@ def test_sessions_expire_in_time_and_never_early(steps: list[tuple[str, int, int
     table = ExpiryTable(BUCKET_MS)
     table.begin([], now_ms)
     heard: dict[int, tuple[int, int]] = {}  # session -> (last heard, timeout)
+    lost: dict[int, list[int]] = {}  # session -> when news was lost since then; that counts only once
     zxid = 0
     for action, session_id, number in steps:
         if action == "put":
             zxid += 1
             table.put(session_id, zxid, number, now_ms)
             heard[session_id] = (now_ms, number)
+            lost[session_id] = []
         elif action == "touch":
             table.touch([session_id], now_ms)
             if session_id in heard:
                 heard[session_id] = (now_ms, heard[session_id][1])
+                lost[session_id] = []
         elif action == "remove":
             table.remove(session_id)
             heard.pop(session_id, None)
+            lost.pop(session_id, None)
+        elif action == "lose":
+            table.lose(now_ms)
+            for moments in lost.values():
+                moments.append(now_ms)
         else:
             for _ in range(number // 100):  # the engine asks often; each expiry is seen at the first asking after it is due
                 now_ms += 100
                 for expired, _ in table.due(now_ms):
                     last_ms, timeout_ms = heard[expired]
-                    assert timeout_ms < now_ms - last_ms <= timeout_ms + BUCKET_MS + 100
+                    moments = lost.pop(expired, [])
+                    sure_ms = max([last_ms, *(each for each in moments if each <= last_ms + timeout_ms)])
+                    assert timeout_ms < now_ms - sure_ms
                     heard[expired] = (now_ms, timeout_ms)
-                for last_ms, timeout_ms in heard.values():
-                    assert now_ms - last_ms <= timeout_ms + BUCKET_MS + 100, "an expiry was missed"
+                for session, (last_ms, timeout_ms) in heard.items():
+                    times = 2 if lost.get(session) else 1
+                    assert now_ms - last_ms <= times * (timeout_ms + BUCKET_MS + 100), "an expiry was missed"
         assert len(table) == len(heard)
 
 

@@ -66,7 +66,7 @@ class Divided(Simulation):
         """Entries that mean nothing to anybody, one after the other."""
         for number in numbers:
             assert host.core is not None
-            host.core.add(make_entry(OpCode.REJOIN, struct.pack("<HQ", 99, number)), 1)
+            host.core.proposing.add(make_entry(OpCode.REJOIN, struct.pack("<HQ", 99, number)), 1)
             host.plan_turn()
             self.pass_s(0.05)
 

@@ -2,6 +2,7 @@
 
 Method: calm worlds (calm.py) in which a test makes disks slow, or fail, and looks at who leads, who serves, and what is there."""
 
+import errno
 import logging
 from dataclasses import replace
 from random import Random
@@ -52,6 +53,17 @@ def test_a_leader_is_replaced_in_the_time_of_a_slow_disk(wait: float) -> None:
     former.crash("on a slow disk")
     world.run_for(3 * SLOW_US / 1_000_000)
     assert world.leader_host() is not former
+
+
+def test_a_node_whose_log_fails_while_nobody_writes_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its log thread makes zeros ready then, and may fail at that: the node would vote and lead with a log that takes no more."""
+    world = Calm()
+    failing = world.leader_host()
+    ended: list[Exception] = []
+    monkeypatch.setattr(failing, "fail", ended.append)
+    failing._appender.error = (errno.EIO, "/data/log/log.0000000000000001", 4096, "sync")
+    world.run_for(2)
+    assert [type(error).__name__ for error in ended][:1] == ["LogFailed"]
 
 
 def test_no_vote_waits_behind_other_files() -> None:

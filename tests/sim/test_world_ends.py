@@ -12,8 +12,8 @@ def test_worlds_where_sessions_end_in_steps() -> None:
         draw.session_piece, draw.reads = 1, 0.2
         draw.client_close = draw.client_silence = 0.02
 
-    steps = 0
-    for seed in range(1, 9):
+    steps = 0  # in the last of these worlds a worker dies with the only news of a client that then pauses
+    for seed in range(1, 15):
         simulation = Simulation(seed, events=10_000, change=slow)
         simulation.run()
         steps += simulation.judge.counts.get("steps of ends", 0)

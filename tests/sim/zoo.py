@@ -213,8 +213,8 @@ ANIMALS = (
         "lives on when its disk has failed",
         "an error of the log thread is not looked at",
         "fastzk/storage/log.py",
-        "            self._has_failed = True\n            raise failed\n",
-        "            pass\n",
+        "return None if failed is None else LogFailed(*failed)",
+        "return None",
     ),
     Animal(
         23,
@@ -229,10 +229,10 @@ ANIMALS = (
         "refuses what its leader has accepted",
         "a follower takes no block above a size that the leader does not mind",
         "fastzk/wire/ensemble.py",
-        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])\n",
+        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])",
         "    if any(len(block) > 2500 for block in rest):\n"
         "        raise WireError('too large')\n"
-        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])\n",
+        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])",
     ),
     Animal(
         27,
@@ -269,7 +269,7 @@ ANIMALS = (
         "keeps for itself whom it heard",
         "a follower does not tell the leader which sessions are alive",
         "fastzk/node/engine/core.py",
-        "            self._world.nodes.send(self.peer.leader_id, Touch(session_ids))",
+        "            self._nodes.send(self.peer.leader_id, Touch(session_ids))",
         "            pass",
     ),
     Animal(

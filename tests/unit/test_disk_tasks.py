@@ -2,7 +2,9 @@
 
 Method: the real thread, with tasks that the test holds up."""
 
+import os
 import threading
+import time
 from collections.abc import Iterator
 from functools import partial
 from select import select
@@ -12,6 +14,8 @@ import pytest
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.slow_disk import SLOW_BLOCKS, Judgement
 from fastzk.storage.disk_thread import DiskThread
+from fastzk.testing.ensemble import wait_for
+from fastzk.transport._waiter import Waiter
 
 SECONDS = 20
 
@@ -41,6 +45,26 @@ def test_nobody_waits_for_a_task_and_all_are_done_in_order(tasks: DiskTasks) -> 
     take_all(tasks)
     assert done == list(range(100))
     assert told == [(number, None) for number in range(100)]
+
+
+def test_what_was_taken_before_it_was_announced_wakes_an_engine_once(monkeypatch: pytest.MonkeyPatch, tasks: DiskTasks) -> None:
+    """It once stayed readable until the next task, and the engine did not sleep meanwhile."""
+    taken, announce = threading.Event(), os.eventfd_write
+
+    def late(fd: int, value: int) -> None:
+        assert taken.wait(SECONDS)
+        announce(fd, value)
+
+    monkeypatch.setattr(os, "eventfd_write", late)
+    waiter = Waiter()
+    waiter.add_waker(tasks.fd)
+    tasks.do(lambda: None)
+    wait_for(lambda: tasks.take_done() or not tasks.is_busy, SECONDS, "the task")
+    taken.set()
+    waiter.wait(1000 * SECONDS)
+    began_s = time.monotonic()
+    waiter.wait(50)
+    assert time.monotonic() - began_s > 0.04
 
 
 def test_a_failure_is_raised_or_told(tasks: DiskTasks) -> None:

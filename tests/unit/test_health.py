@@ -11,6 +11,7 @@ from fastzk.node.http.health import STILL_S_MAX, live, ready
 
 MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) + "server.4=zk4:2881:0:observer\nversion=0"
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
+FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
 
 
@@ -33,6 +34,15 @@ NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
 def test_a_node_that_does_not_serve_says_why(engine: dict[str, int], answering: int, still_s: int, reason: str) -> None:
     facts = dataclasses.replace(LOOKING, engine=LOOKING.engine | engine)
     assert ready(facts, answering, still_s) == (503, f"not ready: {reason}")
+
+
+def test_a_full_disk_is_named_and_keeps_clients_only_from_a_node_that_is_alone() -> None:
+    full = {"disk_full": 1, "ticks": 9, "leader_id": 2}
+    alone = dataclasses.replace(FACTS, is_serving=True, mode="standalone", engine=FACTS.engine | full)
+    assert ready(alone, 1, 0) == (503, f"not ready: {FULL}")
+    follower = dataclasses.replace(alone, mode="follower")
+    assert ready(follower, 1, 0) == (200, "ready: follower of node 2; its disk is full")
+    assert ready(dataclasses.replace(LOOKING, engine=LOOKING.engine | full), 1, 0) == (503, f"not ready: {FULL}")
 
 
 def test_an_ensemble_that_was_never_there_waits_for_all_its_voters() -> None:

@@ -39,6 +39,17 @@ def test_who_may_have_lost_something_is_named_by_rejoining_alone() -> None:
     assert let_in.directories == {1: 11, 2: 22, 3: 34}
 
 
+def test_whoever_was_heard_before_another_rejoined_is_not_named() -> None:
+    """The log let the other one in before it could name it: this node has not heard that one yet, and the old one is gone."""
+    known = one(founding={1: 11, 2: 22, 3: 33})
+    known.on_message(2, 22, SOUND, ABLE)
+    known.on_message(3, 33, SOUND, ABLE)
+    known.rejoined(3)
+    assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22}
+    known.on_message(3, 34, SOUND, ABLE)
+    assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22, 3: 34}
+
+
 def test_a_name_in_the_log_stays_whoever_is_heard_and_whatever_else_changes() -> None:
     known = one()
     in_force = MEMBERS.with_directories({1: 11, 2: 22, 3: 33})

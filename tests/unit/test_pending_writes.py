@@ -35,3 +35,13 @@ def test_each_worker_has_its_turn_when_more_waits_than_a_block_holds() -> None:
         block += [entries for _, entries in pending.take_block()]
     assert [each for each in block if each in flood] == flood, "in the order of their worker"
     assert len(block) == len(flood) + len(few)
+
+
+def test_what_leaves_for_a_leader_is_one_batch_as_large_as_a_block() -> None:
+    pending = Pending()
+    batches = [batch(number % 3, number, 1 << 20) for number in range(5)]
+    for each in batches:
+        assert pending.add(each, 2)
+    assert pending.take_joined() == (6, b"".join(batches[:3]))
+    assert pending.take_joined() == (4, b"".join(batches[3:]))
+    assert not pending

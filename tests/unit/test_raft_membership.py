@@ -351,6 +351,39 @@ def test_what_another_directory_says_in_a_voters_name_does_not_count() -> None:
     assert peer.committed_index == 1
 
 
+def led_with_directories() -> Peer:
+    """Node 1 leads; directory 33 speaks for node 3, has had entry 1, and was asked again since, by probe 4."""
+    membership = Membership((1, 2, 3), directories=((1, 11), (2, 22), (3, 33)))
+    peer = Peer(1, membership, log=RangeDisk(), epoch=0, vote=None, random=Random(1), directory=11)
+    while peer.role is Role.FOLLOWER:
+        peer.tick()
+    peer.step(VoteReply(3, 1, True, True, 33))
+    peer.step(VoteReply(3, 1, True, False, 33))
+    peer.ready()
+    peer.propose(1, b"epoch")
+    peer.synced(1, 1, peer.ready().generation)
+    peer.step(AppendReply(3, 1, False, 1, 0, 0, 2, directory=33))
+    peer.tick()
+    peer.ready()
+    return peer
+
+
+@pytest.mark.parametrize(("directory", "lacking"), [(33, {3: 1}), (34, {})])
+def test_a_directory_is_not_blamed_for_what_another_of_its_number_lacks(directory: int, lacking: dict[int, int]) -> None:
+    peer = led_with_directories()
+    peer.step(AppendReply(3, 1, True, 1, 0, 0, 4, directory=directory))
+    assert peer.lacking() == lacking
+
+
+def test_an_older_copy_is_not_excused_by_another_directory_until_that_has_its_number() -> None:
+    peer = led_with_directories()
+    peer.step(AppendReply(3, 1, True, 1, 0, 0, 4, directory=33))
+    peer.step(AppendReply(3, 1, False, 0, 0, 0, 4, is_sound=False, directory=34))
+    assert peer.lacking() == {3: 1}
+    peer.propose_membership(b"members", 1, Membership((1, 2, 3), directories=((1, 11), (2, 22), (3, 34))))
+    assert peer.lacking() == {}
+
+
 def test_a_directory_whose_number_another_one_has_asks_for_no_votes() -> None:
     membership = Membership((1, 2, 3), directories=((1, 12),))
     peer = Peer(1, membership, log=RangeDisk(), epoch=0, vote=None, random=Random(1), directory=11)

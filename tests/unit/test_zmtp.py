@@ -3,6 +3,7 @@
 Method: sockets of libzmq over loopback at the other end, and bare ones for what libzmq would not say."""
 
 import socket
+import struct
 import time
 from collections.abc import Callable, Iterator
 
@@ -166,3 +167,16 @@ def test_who_does_not_read_is_sent_no_more_than_is_kept_for_it(ends: tuple[socke
             one.receive()
     assert one.send(b"head", [b"again"])
     one.close()
+
+
+def test_the_kernel_does_not_answer_each_message_of_a_link_with_a_segment() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as other:
+        other.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        one, waiter = connection(listener.accept()[0], "ROUTER")
+        other.sendall(GREETING + READY)
+        for _ in range(2000):
+            other.sendall(b"\0\x40" + bytes(64))
+            receive(waiter, one, len)
+        (segments_in,) = struct.unpack_from("I", other.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 256), 140)
+        one.close()
+    assert 0 < segments_in < 1600

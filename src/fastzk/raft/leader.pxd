@@ -8,6 +8,8 @@ from fastzk.raft.progress cimport Progress
 from fastzk.raft.quorum cimport Quorum
 from fastzk.raft.settings cimport Limits
 
+cdef int COUNTER_BITS
+
 
 cdef class Leader:
     cdef long long _node_id
@@ -33,7 +35,7 @@ cdef class Leader:
     @cython.locals(entries=Range)
     cpdef propose(self, long long count, payload, membership=*)
 
-    @cython.locals(progress=Progress, is_counted=bint)
+    @cython.locals(progress=Progress, is_named=bint, is_counted=bint)
     cpdef on_reply(self, AppendReply reply)
 
     @cython.locals(progress=Progress)
@@ -42,6 +44,7 @@ cdef class Leader:
     @cython.locals(progress=Progress)
     cpdef maybe_commit(self)
 
+    cpdef bint is_asked(self) except -1
     cpdef ask(self, node_id, number)
 
     @cython.locals(progress=Progress)
@@ -51,5 +54,5 @@ cdef class Leader:
     cpdef pump(self, list outbox)
     cdef bint _may_send(self, Progress progress) except -1
 
-    @cython.locals(entries=Range)
+    @cython.locals(entries=Range, last_index="long long", size="long long")
     cdef _send(self, other, Progress progress, tuple ranges, list outbox)

@@ -87,7 +87,10 @@ class Leader:
         for other, progress in self.progress.items():
             if other not in ids and progress.leaving is None:
                 progress.leaving = (self._membership_index, self._tick + self._limits.leave_ticks)
-            progress.directory = self._membership.directory(other)
+            directory = self._membership.directory(other)
+            if progress.directory not in (0, directory):
+                progress.lost_index = 0
+            progress.directory = directory
             progress.had(self._confirmed.get(other, 0), self._probe)
 
     def tick(self, election_ticks: int, heartbeat_ticks: int) -> bool:
@@ -123,9 +126,11 @@ class Leader:
             return
         if reply.index > self._log.last_index or reply.probe > self._probe:
             raise ProtocolError(f"node {reply.sender} answers {reply}, which was never asked")
-        if not reply.is_sound:
+        # What another directory of that number has or lacks says nothing of the one that counts.
+        is_named = progress.directory in (0, reply.directory)
+        if is_named and not reply.is_sound:
             progress.lost_index = 0
-        is_counted = reply.is_sound and not progress.lost_index and progress.directory in (0, reply.directory)
+        is_counted = is_named and reply.is_sound and not progress.lost_index
         progress.heard(self._tick, reply.probe, is_counted)
         if not reply.is_rejected:
             if progress.accepted(reply.index, reply.probe, is_counted) and reply.index > self._log.committed_index:
@@ -134,7 +139,7 @@ class Leader:
             return
         if progress.is_refusal_stale(reply.index, reply.probe):
             return
-        if reply.is_sound and reply.probe > progress.had_probe:
+        if is_named and reply.is_sound and reply.probe > progress.had_probe:
             had_index = min(progress.had_index, self._log.committed_index)
             if reply.hint_index < min(reply.index, had_index):
                 progress.lost_index = had_index
@@ -169,6 +174,10 @@ class Leader:
         self._questions.append((node_id, number, max(self._log.committed_index, self._opening_index), self._probe + 1))
         for progress in self.progress.values():
             progress.is_question_due = True
+
+    def is_asked(self) -> bool:
+        """Whether a question waits for its answer."""
+        return bool(self._questions)
 
     def take_answers(self) -> list[tuple[int, int, int]]:
         """Takes (node, its number, index) of each question that is answered: up to there all was committed when it came."""
@@ -248,19 +257,23 @@ class Leader:
             previous_index = progress.next_index - 1
             previous_epoch = self._log.epoch_at(previous_index)
             assert previous_epoch is not None, f"no epoch at {previous_index}, just before the log"
-        assert not ranges or ranges[0].first_index == progress.next_index, f"{progress.next_index} is inside a range"
+        last_index, size = previous_index, 0
+        for entries in ranges:
+            assert entries.first_index == last_index + 1, f"{last_index + 1} is inside a range"
+            last_index = entries.last_index
+            size += len(entries.payload)
         probe = 0
         if ranges or progress.is_heartbeat_due or progress.is_question_due:
             self._probe += 1
             probe = self._probe
         progress.is_heartbeat_due = False
-        progress.is_question_due &= bool(ranges)
+        progress.is_question_due &= len(ranges) > 0
         progress.sent_committed_index = self._log.committed_index
         committed_index = self._log.committed_index
         append = make_append(self._node_id, self.epoch, previous_index, previous_epoch, ranges, committed_index, probe)
         outbox.append((other, append))
         if ranges:
-            progress.sent(ranges[-1].last_index, sum([len(entries.payload) for entries in ranges]))
+            progress.sent(last_index, size)
 
     def _back_off(self, progress: Progress, refusal: AppendReply) -> None:
         """Goes back to the last place where the two logs may still agree, at once and not index by index."""

@@ -3,6 +3,8 @@
 cimport cython
 from fastzk.raft.messages cimport Range
 
+cdef int COUNTER_BITS, RANGE_BYTES_OVERHEAD
+
 
 cdef class RaftLog:
     cdef tuple _base
@@ -36,6 +38,9 @@ cdef class RaftLog:
 
     @cython.locals(last=Range, previous="long long")
     cpdef append(self, Range entries)
+
+    @cython.locals(entries=Range)
+    cpdef truncate(self, long long index)
     cpdef bint synced(self, long long last_index, long long epoch, long long generation) except -1
     cpdef commit(self, long long index)
 

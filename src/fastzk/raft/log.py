@@ -255,7 +255,7 @@ class RaftLog:
                 break
             count += 1
             self.delivered_index = entries.last_index
-        return tuple(found[:count])
+        return tuple(found if count == len(found) else found[:count])
 
     def purged(self) -> None:
         """The reader begins later now: what a snapshot covers is forgotten here, too."""

@@ -36,6 +36,7 @@ cdef class AppendReply:
 
 
 cpdef check_message(message)
+cdef _check_reply(AppendReply message)
 
 
 @cython.locals(entries=Range, index="long long", epoch="long long", zxid="long long", last_zxid="long long", is_next=bint,

@@ -137,10 +137,14 @@ def check_message(message: Message) -> None:
         raise ProtocolError(f"node {message.sender}: epoch {message.epoch} is out of bounds")
     if isinstance(message, Append):
         _check_append(message)
-    elif isinstance(message, Vote):
-        if message.last_index < 0 or not 0 <= message.last_epoch <= message.epoch:
-            raise ProtocolError(f"node {message.sender}: {message} is no possible end of a log")
-    elif isinstance(message, AppendReply) and (message.index < 0 or message.hint_index < 0):
+    elif isinstance(message, AppendReply):
+        _check_reply(message)
+    elif isinstance(message, Vote) and (message.last_index < 0 or not 0 <= message.last_epoch <= message.epoch):
+        raise ProtocolError(f"node {message.sender}: {message} is no possible end of a log")
+
+
+def _check_reply(message: AppendReply) -> None:
+    if message.index < 0 or message.hint_index < 0:
         raise ProtocolError(f"node {message.sender}: {message} has a negative index")
 
 

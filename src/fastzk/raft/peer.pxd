@@ -17,12 +17,14 @@ from fastzk.raft.ready cimport SoftState as soft_state_t
 cdef class Peer(Elector):
     cdef long long _heartbeat_ticks
     cdef public bint is_patient
-    cdef tuple _hard_state
+    cdef long long _saved_epoch
+    cdef object _saved_vote
     cdef soft_state_t _soft
     cdef bint _is_stirred
     cdef readonly long long applied_index
 
     cpdef bint is_leading(self) except -1
+    cpdef bint ends_with(self, range_t entries) except -1
     cpdef epoch_at(self, long long index)
     cpdef bint is_settled(self) except -1
     cpdef step(self, message)
@@ -34,10 +36,11 @@ cdef class Peer(Elector):
     cpdef append_reply_t reply_ahead(self)
     cpdef bint is_sync_awaited(self) except -1
     cpdef ask(self, node_id, number)
+    cpdef bint is_asked(self) except -1
     cpdef list take_answers(self)
     cpdef applied(self, long long index)
 
-    @cython.locals(soft=soft_state_t, last=range_t)
+    @cython.locals(soft=soft_state_t, last=range_t, append=tuple, is_saved=bint, is_idle=bint)
     cpdef ready_t ready(self)
     cdef _resign_if_removed(self, Leader leader)
     cdef _on_append(self, append_t message)

@@ -91,7 +91,7 @@ class Peer(Elector):
             directory=directory,
             election_ticks=election_ticks,
         )
-        self._hard_state = (epoch, vote)
+        self._saved_epoch, self._saved_vote = epoch, vote  # as they were last given out
         self._soft = SoftState(Role.FOLLOWER, None, epoch)
         # Something was brought since the last ready(), or that has left something over.
         self._is_stirred = True
@@ -136,6 +136,10 @@ class Peer(Elector):
     def last_epoch(self) -> int:
         """The epoch of last_index."""
         return self._log.last_epoch
+
+    def ends_with(self, entries: Range) -> bool:
+        """Whether this is the last range of its log."""
+        return self._log.last_index == entries.last_index and self._log.last_epoch == entries.epoch
 
     def epoch_at(self, index: int) -> int | None:
         """The epoch of an index of this peer's log, durable or not; None where it ends or was compacted."""
@@ -271,6 +275,10 @@ class Peer(Elector):
             self._is_stirred = True
             self._leader.ask(node_id, number)
 
+    def is_asked(self) -> bool:
+        """Whether a question waits for its answer."""
+        return self._leader is not None and self._leader.is_asked()
+
     def take_answers(self) -> list[tuple[int, int, int]]:
         """Takes (node, its number, index) of what ask() has brought and a quorum has confirmed."""
         return self._leader.take_answers() if self._leader is not None else []
@@ -337,7 +345,7 @@ class Peer(Elector):
             self._leader.pump(self._outbox)
             self._resign_if_removed(self._leader)
         self._reply_if_due()
-        hard_state = (self.epoch, self.vote)
+        is_saved = self.epoch == self._saved_epoch and self.vote == self._saved_vote
         soft = self._soft
         if soft.role is not self.role or soft.leader_id != self.leader_id or soft.epoch != self.epoch:
             soft = SoftState(self.role, self.leader_id, self.epoch)
@@ -345,14 +353,14 @@ class Peer(Elector):
         truncate_after, append = self._log.take_unhanded()
         committed = self._log.take_committed(self._limits.apply_bytes_max)
         is_idle = truncate_after is None and not append and not self._outbox and not committed
-        if is_idle and hard_state == self._hard_state and soft is self._soft:
+        if is_idle and is_saved and soft is self._soft:
             return None
         is_more = False
         if committed:
             last = committed[-1]
             is_more = last.last_index < self._log.committed_index
         ready = make_ready(
-            None if hard_state == self._hard_state else hard_state,
+            None if is_saved else (self.epoch, self.vote),
             truncate_after,
             append,
             generation,
@@ -363,9 +371,10 @@ class Peer(Elector):
             self._is_new_leader,
         )
         self._is_stirred = is_more
-        assert hard_state[0] >= self._hard_state[0], f"Z1: epoch {hard_state[0]} after {self._hard_state[0]}"
-        self._hard_state, self._soft, self._is_new_leader = hard_state, soft, False
-        self._outbox = []
+        assert self.epoch >= self._saved_epoch, f"Z1: epoch {self.epoch} after {self._saved_epoch}"
+        self._saved_epoch, self._saved_vote, self._soft, self._is_new_leader = self.epoch, self.vote, soft, False
+        if self._outbox:
+            self._outbox = []
         return ready
 
     def _resign_if_removed(self, leader: Leader) -> None:
@@ -387,9 +396,9 @@ class Peer(Elector):
             # The sender led an epoch that is over; our epoch tells it.
             self._outbox.append((message.sender, AppendReply(self.node_id, self.epoch, True, 0, 0, 0, 0, self.is_sound)))
             return
-        if message.epoch == self.epoch and self.leader_id not in (None, message.sender):
-            raise ProtocolError(f"nodes {self.leader_id} and {message.sender} both lead epoch {self.epoch}")
-        if message.epoch == self.epoch and self.leader_id == message.sender:
+        if message.epoch == self.epoch and self.leader_id is not None:
+            if self.leader_id != message.sender:
+                raise ProtocolError(f"nodes {self.leader_id} and {message.sender} both lead epoch {self.epoch}")
             self._silent_ticks = 0
         else:
             self._follow(message.epoch, message.sender)

@@ -2,6 +2,8 @@
 
 Rule: only the leader expires, and only after its own epoch's first entry is applied, with every timer begun anew: a new
 leader cannot know when the sessions were last heard of (ZooKeeper does the same).
+Rule: when news of who was heard may have been lost, since a process or a link has ended, every session counts as heard of at that
+moment; once, until it is heard of again, so that a process that ends again and again keeps no dead session alive.
 Rule: time is the caller's monotonic milliseconds.  Sessions wait in buckets of `bucket_ms`: a touch moves one dict entry, and
 a session expires in (timeout, timeout + grace_ms + bucket_ms] after it was last heard of, never earlier."""
 
@@ -16,6 +18,7 @@ class _Lease:
     attach_zxid: int
     timeout_ms: int
     bucket: int
+    is_spared: bool = False  # it has had the benefit of lost news since it was heard of
 
 
 class ExpiryTable:
@@ -29,6 +32,8 @@ class ExpiryTable:
         self._buckets: dict[int, dict[int, None]] = {}
         # The next bucket to expire; moves only forward.  No lease lies in a bucket before it.
         self._next_bucket = 0
+        # When news was lost last.
+        self._lost_ms = 0
 
     def __len__(self) -> int:
         return len(self._session_clock)
@@ -60,11 +65,16 @@ class ExpiryTable:
             lease = self._session_clock.get(session_id)
             if lease is None:
                 continue
+            lease.is_spared = False
             bucket = self._bucket_after(now_ms + lease.timeout_ms + self._grace_ms)
             if bucket > lease.bucket:
                 self._leave_bucket(session_id, lease)
                 lease.bucket = bucket
                 self._buckets.setdefault(bucket, {})[session_id] = None
+
+    def lose(self, now_ms: int) -> None:
+        """News of who was heard until now may have been lost."""
+        self._lost_ms = max(self._lost_ms, now_ms)
 
     def due(self, now_ms: int) -> list[tuple[int, int]]:
         """(session_id, attach_zxid) of the sessions whose time is over.
@@ -76,8 +86,11 @@ class ExpiryTable:
             for session_id in self._buckets.pop(self._next_bucket, {}):
                 lease = self._session_clock[session_id]
                 assert lease.bucket == self._next_bucket, f"session {session_id:#x}: {lease.bucket} in {self._next_bucket}"
-                expired.append((session_id, lease.attach_zxid))
-                lease.bucket = self._bucket_after(now_ms + lease.timeout_ms + self._grace_ms)
+                lease.bucket = self._bucket_after(self._lost_ms + lease.timeout_ms + self._grace_ms)
+                if lease.is_spared or lease.bucket <= self._next_bucket:
+                    expired.append((session_id, lease.attach_zxid))
+                    lease.bucket = self._bucket_after(now_ms + lease.timeout_ms + self._grace_ms)
+                lease.is_spared = True
                 self._buckets.setdefault(lease.bucket, {})[session_id] = None
             self._next_bucket += 1
         return expired

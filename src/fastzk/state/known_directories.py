@@ -17,10 +17,9 @@ block, and with it the log.  Once one is named, all must.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fastzk.limits import ELECTION_TICKS, TICK_MS
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
 
@@ -29,14 +28,6 @@ READS_DIRECTORIES = 1
 CONFIRMED = LACKS = 256
 UNHEARD = 512
 BASE = 1024
-
-
-def silent(others: Iterable[int], heard: dict[int, int], now: int) -> dict[int, int]:
-    """Those of them that have said nothing for an election timeout, and for how many milliseconds.
-
-    heard: when each spoke last, in ticks; who never did begins now."""
-    ticks = {each: now - heard.setdefault(each, now) for each in others}
-    return {each: count * TICK_MS for each, count in ticks.items() if count > ELECTION_TICKS}
 
 
 @dataclass(slots=True)
@@ -71,6 +62,12 @@ class KnownDirectories:
         known.reads_directories |= facts.get(ABILITIES, 0) >= READS_DIRECTORIES
         self.confirmed[sender] = max(self.confirmed[sender], facts.get(CONFIRMED, 0))
 
+    def rejoined(self, node_id: int) -> None:
+        """The log has let a directory speak for this number, perhaps another one than was heard last: it is to be heard again."""
+        known = self._others.get(node_id)
+        if known is not None:
+            known.state = SoundState.REJOINING
+
     def forget(self) -> None:
         """Those that were heard may be of another ensemble; who is of ours speaks again within a second."""
         self._others.clear()
@@ -94,7 +91,7 @@ class KnownDirectories:
             known = self._others.get(each.node_id)
             if each.node_id == self._node_id:
                 names.setdefault(each.node_id, self._uid)
-            elif known is not None and (known.state is SoundState.SOUND or self.founding.get(each.node_id) == known.uid):
+            elif known is not None and self._speaks(each.node_id, known):
                 names.setdefault(each.node_id, known.uid)
         return members if names == members.directories else members.with_directories(names)
 
@@ -105,6 +102,11 @@ class KnownDirectories:
         if known is None or not named.directories or named.get(node_id) is None:
             return None
         return named.with_directories({node_id: known.uid})
+
+    def _speaks(self, node_id: int, known: _Other) -> bool:
+        """Whether a directory does for its number, where the log names none: one that founds the ensemble need not know it yet."""
+        is_founder = known.state is SoundState.NEW and self.founding.get(node_id) == known.uid
+        return known.state is SoundState.SOUND or is_founder
 
     def _may_be_named(self, members: Members) -> bool:
         others = [self._others.get(each.node_id) for each in members.members if each.node_id != self._node_id]

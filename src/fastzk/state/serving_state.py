@@ -4,8 +4,8 @@ It begins to serve when it has applied an entry of the epoch it is in, and all t
 comes without a disk, or was cut off, gets the epoch's first entries long before the last ones.  It goes on through an election.  It
 ends when
 
-    alone    for `bound_ms` it has had no leader, or one that does not hear it, and says so; or it has known of something
-             committed and got nothing
+    alone    for `bound_ms` and TOUCH_GRACE_MS no leader has spoken to it, or one that does not hear it, and says so; or it has
+             known of something committed and got nothing
     late     it has heard of a commit STALE_MS_MAX ago, and has not applied it: what it would serve is older than that
     unsure   it did not run for longer than the bound, and has heard nobody since: what it takes for the present is the past
 
@@ -14,7 +14,7 @@ Rule: time is the caller's monotonic milliseconds."""
 
 from __future__ import annotations
 
-from fastzk.limits import STALE_MS_MAX
+from fastzk.limits import STALE_MS_MAX, TOUCH_GRACE_MS
 
 # Of the commits that are heard of in so long a time the first is remembered: none is taken for younger than it is.
 MARK_MS = 250
@@ -28,8 +28,8 @@ class ServingState:
 
     def __init__(self, bound_ms: int, now_ms: int) -> None:
         self._bound_ms = bound_ms
-        # When it last had a leader that heard it, and was not stuck.
-        self._current_ms = now_ms
+        # When its leader spoke last; and the same of one that heard it, while it was not stuck.
+        self._led_ms = self._current_ms = now_ms
         # Highest committed index that anyone has named.
         self.heard_committed_index = 0
         # (index, from when on commits behind it were heard of), as far as they are not applied, oldest first; and when the next is
@@ -66,6 +66,10 @@ class ServingState:
                 self._marks.append((self.heard_committed_index, now_ms))
             self.heard_committed_index = index
 
+    def on_leader(self, now_ms: int) -> None:
+        """The leader has spoken, or this node leads."""
+        self._led_ms = now_ms
+
     def on_message(self, now_ms: int) -> None:
         """The ensemble was heard: by a follower its leader, by a leader another node."""
         if now_ms >= self._woken_ms:
@@ -87,15 +91,16 @@ class ServingState:
             self._applied_index, self._progress_ms = applied_index, now_ms
         while len(self._marks) > 1 and self._marks[1][0] <= applied_index:
             self._marks.pop(0)
-        if applied_index >= self.heard_committed_index:
-            self._marks.clear()
+        if self._marks and applied_index >= self.heard_committed_index:
+            del self._marks[:]
         if now_ms - self._updated_ms > self._bound_ms:
             self._woken_ms = now_ms + ECHO_MS
         self._updated_ms = now_ms
         self.is_stuck = now_ms - self._progress_ms > self._bound_ms
         if has_leader and not self.is_unheard and not self.is_stuck and not self._woken_ms:
-            self._current_ms = now_ms
-        self.is_alone = now_ms - self._current_ms > self._bound_ms
+            self._current_ms = self._led_ms
+        # A living leader has counted the sessions' time since then, and waits so much longer for the news of who was heard.
+        self.is_alone = now_ms - self._current_ms > self._bound_ms + TOUCH_GRACE_MS
         # Who was late is not served for a moment and then sent away again.
         self.is_late = self.age_ms(now_ms) > (self._bound_ms if self.is_late else STALE_MS_MAX)
         if self.is_alone or self.is_late:

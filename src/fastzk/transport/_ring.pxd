@@ -85,6 +85,8 @@ cdef class Ring:
 
     # Whether the reader sleeps, and is not to be woken for what can wait.
     cpdef bint is_left_alone(self) noexcept nogil
+    # Whether the reader has had all, and holds nothing.
+    cpdef bint is_drained(self) noexcept nogil
     cpdef list receive(self, int messages_max)
     cpdef size_t send(self, bytes head, bytes body, bint can_wait=*) except? 0
     cpdef size_t flush(self) except? 0

@@ -62,7 +62,12 @@ cdef class Ring:
     cpdef size_t send(self, bytes head, bytes body, bint can_wait=False) except? 0:
         """Sends a message of any size, which has a head; a patient reader is not woken for one that can wait.  What finds no room
         is kept and goes with the next call or flush(); gives its bytes."""
-        self.left.append([head, body, 0, RECORD_CAN_WAIT if can_wait else 0])
+        cdef uint32_t flags = RECORD_CAN_WAIT if can_wait else 0
+        cdef size_t head_size = len(head), size = len(body)
+        cdef bint is_one = not self.left and head_size + size <= RECORD_BYTES_MAX
+        if is_one and self.put(PyBytes_AS_STRING(head), head_size, PyBytes_AS_STRING(body), size, flags):
+            return 0
+        self.left.append([head, body, 0, flags])
         return self.flush()
 
     cpdef size_t flush(self) except? 0:
@@ -73,6 +78,9 @@ cdef class Ring:
 
     cpdef bint is_left_alone(self) noexcept nogil:
         return peek64(&self.ring.sleep) == SLEEP_PATIENT
+
+    cpdef bint is_drained(self) noexcept nogil:
+        return not self.held and self.is_empty()
 
     def forget(self) -> None:
         """Drops what was kept: its reader is gone."""
@@ -107,7 +115,7 @@ cdef class Ring:
         cdef record_t *record
         FZ_ASSERT(head_size + size <= RECORD_BYTES_MAX)
         # Until the reader has passed the gap there is only as much room as lies before it.
-        if place + need > CAPACITY or (taken == written and place >= max(WARM_BYTES, min(8 * need, need + CAPACITY // 8))):
+        if place + need > CAPACITY or (taken == written and place >= WARM_BYTES and place >= min(8 * need, need + CAPACITY // 8)):
             gap = CAPACITY - place
         if written + gap + need - taken > CAPACITY:
             poke64(&self.ring.wants_room, 1)

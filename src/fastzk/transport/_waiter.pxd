@@ -11,3 +11,6 @@ cdef class Waiter:
     cpdef list wait_until(self, long long due_ms)
     cpdef list wait(self, int timeout_ms)
     cdef int change(self, int operation, int fd, int events) except -1
+
+
+cpdef double monotonic_s() noexcept

@@ -4,13 +4,20 @@ Rule: a descriptor is removed before it is closed, or its number would speak for
 
 cimport cython
 from fastzk.transport._linux cimport (
-    CLOCK_REALTIME, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLOUT, clock_gettime, close,
-    epoll_change, epoll_create1, epoll_event, epoll_wait, monotonic_ms, timespec)
+    CLOCK_MONOTONIC, CLOCK_REALTIME, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLOUT,
+    clock_gettime, close, epoll_change, epoll_create1, epoll_event, epoll_wait, monotonic_ms, timespec)
 from libc.errno cimport EINTR, errno
 
 
 cdef enum:
     EVENTS_MAX = 64             # of one wait; what is left is ready at the next
+
+
+cpdef double monotonic_s() noexcept:
+    """time.monotonic(), without Python."""
+    cdef timespec now
+    clock_gettime(CLOCK_MONOTONIC, &now)
+    return now.tv_sec + now.tv_nsec * 1e-9
 
 
 @cython.final

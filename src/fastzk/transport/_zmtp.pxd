@@ -45,6 +45,7 @@ cdef class Connection:
     cdef bytes sealed           # what is to go over the wire, and how much of it has
     cdef size_t sealed_sent
     cdef bint is_greeted
+    cdef unsigned int reads
     cdef buffer_t got           # read, and not yet a whole frame
     cdef buffer_t out           # to be written
     cdef size_t need            # bytes of the frame under way

@@ -15,7 +15,7 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from fastzk._core.memory.layout cimport (
     buffer_append, buffer_begin, buffer_consume, buffer_free, buffer_live, buffer_room, load_be64, store_be64)
-from fastzk.transport._linux cimport MSG_DONTWAIT, MSG_NOSIGNAL, close, recv
+from fastzk.transport._linux cimport IPPROTO_TCP, MSG_DONTWAIT, MSG_NOSIGNAL, TCP_QUICKACK, close, recv, setsockopt
 from fastzk.transport._linux cimport send as send_some
 from fastzk.transport._tls cimport TlsEnd
 from fastzk.transport._waiter cimport Waiter
@@ -26,6 +26,7 @@ from libc.string cimport memcmp, strerror
 cdef enum:
     TLS_ALERT = 0x15            # the first byte of what TLS says, when it refuses and else
     TLS_HANDSHAKE = 0x16
+    DELAY_ACKS_READS = 64       # the kernel forgets it in each pause, and is told again after so many
 
 # What was read and is still encrypted, of one connection at a time.
 cdef char[READ_BYTES] SEALED
@@ -35,6 +36,13 @@ cdef bytes GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"NULL".ljust(20, b
 
 cdef bytes property_of(bytes name, bytes value):
     return bytes([len(name)]) + name + len(value).to_bytes(4, "big") + value
+
+
+cdef void delay_acks(int fd) noexcept:
+    """Nothing goes back on a link, so Linux would send a segment of its own for each message, inside recv(), while a write waits.
+    After this it does so for every second one, as on a connection that answers.  A socket that refuses is only slower."""
+    cdef int is_quick = 0
+    setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &is_quick, sizeof(is_quick))
 
 
 cdef str reason_of(error):
@@ -240,6 +248,9 @@ cdef class Connection:
         """What is there, 0 when nothing is."""
         cdef ssize_t count = recv(self.fd, at, size, MSG_DONTWAIT)
         if count > 0:
+            self.reads += 1
+            if self.reads % DELAY_ACKS_READS == 0:
+                delay_acks(self.fd)
             return count
         if count == 0:
             self.fail("the other side has closed it")

@@ -49,8 +49,7 @@ class Inbound:
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
         # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
-        is_too_early = now_s - self.heard_s < SUCCESSION_S or now_s == self._taken_s
-        if self.uid and uid != self.uid and is_too_early:
+        if self.uid and uid != self.uid and (now_s - self.heard_s < SUCCESSION_S or now_s == self._taken_s):
             return STRANGER
         self.uid, self.heard_s = uid, now_s
         is_back = False

@@ -3,9 +3,12 @@
 cimport cython
 from fastzk.transport._ack_sender cimport AckSender
 from fastzk.transport._link_head cimport LinkHead, pack_head
-from fastzk.transport._waiter cimport Waiter
+from fastzk.transport._waiter cimport Waiter, monotonic_s
 from fastzk.transport._zmtp cimport Connection
+from fastzk.transport.dialer cimport Dialer
 from fastzk.transport.inbound cimport Inbound
+
+cdef Py_ssize_t HEAD_BYTES, HELD_BYTES_TOLD
 
 
 cdef class Links:
@@ -14,7 +17,7 @@ cdef class Links:
     cdef unsigned long long _uid
     cdef public unsigned long long history
     cdef unsigned long long _incarnation
-    cdef dict _sequence
+    cdef list _sequence
     cdef readonly AckSender acks
     cdef long long _prepared_for
     cdef dict _inbound
@@ -34,18 +37,21 @@ cdef class Links:
     cdef double _crowded_until_s
     cdef double _crowded_told_s
 
-    @cython.locals(connection=Connection)
+    @cython.locals(dialer=Dialer, connection=Connection)
     cpdef bint send(self, peer, parts) except -1
     cdef bytes _head(self, sequence)
 
-    @cython.locals(connection=Connection)
+    @cython.locals(dialer=Dialer, connection=Connection)
     cpdef prepare(self, peer, bytes reply, size_t index_at)
     cpdef take_back(self)
 
-    @cython.locals(connection=Connection, sender="long long")
+    @cython.locals(connection=Connection, sender="long long", now_s=double, messages=list, message=list)
     cpdef list receive(self, list ready)
     cpdef list take_lost(self)
     cpdef list take_holes(self)
+
+    @cython.locals(dialer=Dialer, connection=Connection)
+    cdef _tend(self, double now_s)
     cdef _end(self, Connection connection, double now_s)
     cdef bint _may_speak(self, Connection connection, long long sender) except -1
 

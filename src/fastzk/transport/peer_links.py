@@ -32,7 +32,7 @@ from fastzk.config import Address
 from fastzk.transport._ack_sender import AckSender
 from fastzk.transport._link_head import HEAD_BYTES, LinkHead, pack_head
 from fastzk.transport._tls import TlsEnd
-from fastzk.transport._waiter import Waiter
+from fastzk.transport._waiter import Waiter, monotonic_s
 from fastzk.transport._zmtp import Connection
 from fastzk.transport.dialer import RETRY_S, STRANGER_BYTES_MAX, Dialer
 from fastzk.transport.inbound import BEHIND_A_HOLE, HEARD_S, NEXT, STRANGER, Inbound
@@ -79,7 +79,7 @@ class Links:
         self._incarnation = incarnation
         self._tls = tls
         # Sequence of the last message to each node, kept while it is no member: to it we are the same all along.
-        self._sequence: dict[int, int] = {}
+        self._sequence = [0] * (NODE_ID_MAX + 1)
         self.acks = AckSender()
         self._prepared_for = 0
         self._inbound: dict[int, Inbound] = {}
@@ -124,7 +124,7 @@ class Links:
         connection = dialer.connection if dialer is not None else None
         if connection is None:
             return False
-        sequence = self._sequence.get(peer, 0) + 1
+        sequence = self._sequence[peer] + 1
         if not connection.send(self._head(sequence), parts):
             return False
         self._sequence[peer] = sequence
@@ -137,14 +137,14 @@ class Links:
         """Lets the log thread send an acknowledgement to a node until take_back(), as _ack_sender.pxd has it."""
         dialer = self._dialers.get(peer)
         connection = dialer.connection if dialer is not None else None
-        if connection is not None and self.acks.prepare(connection, self._head(self._sequence.get(peer, 0) + 1), reply, index_at):
+        if connection is not None and self.acks.prepare(connection, self._head(self._sequence[peer] + 1), reply, index_at):
             self._prepared_for = peer
 
     def take_back(self) -> int:
         """Ends that, before anything else is done here; where the log on the disk ended when it was sent last, 0 if it was not."""
         count = self.acks.take_back()
         if count:
-            self._sequence[self._prepared_for] = self._sequence.get(self._prepared_for, 0) + count
+            self._sequence[self._prepared_for] += count
         return self.acks.told_index
 
     def send_all(self, parts: Sequence[bytes]) -> None:
@@ -155,7 +155,7 @@ class Links:
     def receive(self, ready: list[object]) -> list[tuple[int, list[bytes]]]:
         """(sender, parts) of what has arrived at the sources that are ready, at most a turn's worth."""
         heard: list[tuple[int, list[bytes]]] = []
-        now_s = time.monotonic()
+        now_s = monotonic_s()
         for source in ready:
             if isinstance(source, Connection):
                 connection = source
@@ -170,7 +170,8 @@ class Links:
                 for message in messages:
                     sender = self._accept(connection, message, now_s)
                     if sender:
-                        heard.append((sender, message[1:]))
+                        del message[0]
+                        heard.append((sender, message))
                 if connection.held_bytes() > HELD_BYTES_TOLD and self._held_bytes() > HELD_BYTES_MAX:
                     self.complain("a caller", f"more than {HELD_BYTES_MAX} bytes of messages that do not end: it is cut off")
                     connection.give_up("too much has arrived that is no whole message")

@@ -1,6 +1,7 @@
 """The types of ensemble.py for the compiler; what things mean stands there."""
 
 cimport cython
+from fastzk._core.apply.blocks cimport count_entries
 from fastzk.raft.messages cimport Append, AppendReply, Range
 from fastzk.raft.making cimport make_append, make_reply
 from fastzk.wire._heads cimport AppendHead, ReplyHead, pack_append, pack_reply
@@ -28,6 +29,9 @@ cdef Append _decode_append(bytes part, list rest, long long sender)
 @cython.locals(head=ReplyHead, epoch="long long", index="long long", probe="long long", is_rejected=bint, is_sound=bint,
                hint_index="long long", hint_epoch="long long")
 cdef AppendReply _decode_reply(bytes part, long long sender, unsigned long long directory)
+
+
+@cython.locals(kind=int)
 cpdef decode(list parts, sender, directory=*)
 cdef tuple _two_flags(int flags)
 cdef _expect_parts(list rest, Py_ssize_t count)

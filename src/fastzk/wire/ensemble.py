@@ -7,7 +7,7 @@ Part 0, little-endian:    kind u8, then
                   further parts: the blocks, whole, in order
     APPEND_REPLY  flags u8 (1 rejected, 2 sound, 4 patient), epoch u64, index u64, hint_index u64, hint_epoch u64, probe u64
     FORWARD       count u32, epoch u64; one further part: that many entries for the leader of that epoch
-    TOUCH         one further part: u64 ids of sessions a node has heard of
+    TOUCH         one further part: u64 ids of sessions a node has heard of; none: a worker of it has died with some
     RESEND        nothing: "writes you forwarded have been lost, send all that are unanswered again"
     PRESENT       state u8, uid u64, count u8, then of so many nodes, seen or founded with (state/founding.py): id u16, uid u64;
                   and facts under id 0 and from 256 on (state/known_directories.py)
@@ -131,8 +131,11 @@ def encode(message: EnsembleMessage) -> list[bytes]:
 
 
 def _encode_append(message: Append) -> list[bytes]:
-    head = pack_append(message.epoch, message.previous_index, message.previous_epoch, message.committed_index, message.probe)
-    return [head, *[bytes(batch.payload) for batch in message.ranges]]
+    parts = [pack_append(message.epoch, message.previous_index, message.previous_epoch, message.committed_index, message.probe)]
+    for batch in message.ranges:
+        payload = batch.payload
+        parts.append(payload if isinstance(payload, bytes) else bytes(payload))
+    return parts
 
 
 def _encode_reply(message: AppendReply) -> bytes:
@@ -143,7 +146,7 @@ def _encode_reply(message: AppendReply) -> bytes:
 
 
 def _decode_append(part: bytes, rest: list[bytes], sender: int) -> Append:
-    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])
+    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest]) if rest else ()
     previous_index, previous_epoch = head.previous_index, head.previous_epoch
     return make_append(sender, head.epoch, previous_index, previous_epoch, ranges, head.committed_index, head.probe)
 
@@ -161,7 +164,8 @@ def decode(parts: list[bytes], sender: int, directory: int = 0) -> EnsembleMessa
         raise WireError("an empty message")
     head, rest = parts[0], parts[1:]
     try:
-        match head[0]:
+        kind = head[0]
+        match kind:
             case 3:
                 return _decode_append(head, rest, sender)
             case 4:

@@ -141,11 +141,13 @@ class Nemesis:
             self._cut_around([host.node_id] if kind == "alone" else sorted({host.node_id, self.any().node_id}))
 
     def may_lose(self, host: ToughHost) -> bool:
-        """Whether a voter may lose something: never more than a minority is without what it had (the atlas)."""
+        """Whether a voter may lose something: never more than a minority is without what it had (the atlas), nor a third directory
+        for a number that two speak for."""
         world = self._world
         voters = world.draw.voters
         lossy = {*world.lossy, host.node_id}
-        return host.node_id <= voters and 2 * len(lossy) < voters and world.leader() is not None
+        is_one = host.node_id not in world.twins
+        return is_one and host.node_id <= voters and 2 * len(lossy) < voters and world.leader() is not None
 
     def _wipe(self) -> None:
         host = self.any()

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -46,18 +47,13 @@ RAFT_KINDS = (VOTE, VOTE_REPLY, APPEND, APPEND_REPLY)
 
 
 class WatchedCore(NodeCore):
-    """The production core; what it applies is shown to the judge, and what it wants to log as a leader."""
+    """The production core; what it applies is shown to the judge."""
 
     on_applied: Callable[[Range], None]
-    on_own: Callable[[bytes], None]
 
     def _apply(self, batch: Range) -> None:
         super()._apply(batch)
         self.on_applied(batch)
-
-    def add(self, entries: bytes, count: int) -> None:
-        super().add(entries, count)
-        self.on_own(entries)
 
 
 class _Appender(SimulatedAppender):
@@ -192,7 +188,8 @@ class Host:
             return
         finally:
             world.events += self.disk.operations - before
-        core.on_applied, core.on_own = self._on_applied, self._on_own
+        core.on_applied = self._on_applied
+        vars(core.leader_duties)["propose"] = partial(self._on_own, core.leader_duties.propose)
         core.machine.session_piece = world.draw.session_piece
         if core.log.cut is not None:
             world.count("torn tail cut")
@@ -414,7 +411,8 @@ class Host:
         assert self.core is not None
         self.world.applied(self, batch, self.core.machine)
 
-    def _on_own(self, entry: bytes) -> None:
+    def _on_own(self, propose: Callable[[bytes], None], entry: bytes) -> None:
+        propose(entry)
         assert self.core is not None
         self.world.adds(self.core.peer.epoch, entry)
 
@@ -573,7 +571,7 @@ class Host:
             return
         number = self.numbers.pop(0)
         self.workers.pop(number).end()
-        self.core.worker_updates.gone(number)
+        self.core.worker_gone(number)
         self._start_worker()
 
     # --- the core's ports: who counts

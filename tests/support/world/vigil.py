@@ -7,7 +7,7 @@ Slow disks give as much longer as an election has syncs.  Worlds whose networks 
 
 from __future__ import annotations
 
-from itertools import combinations
+from itertools import combinations, permutations
 from typing import TYPE_CHECKING
 
 from support.checkers import ensure
@@ -41,6 +41,7 @@ class Vigil:
         self._serving_state: tuple[object, ...] = ()
         self._since_us = 0
         self._changed_us = 0
+        self._committed_index = 0  # as far as any node ever knew: one that starts has forgotten it
         # Who leads, and in which of its lives.
         self._leader: ToughHost | None = None
         self._leader_life = 0
@@ -48,6 +49,8 @@ class Vigil:
         self._brought = (0, 0)
         # What each node is to apply, since when, and from whom.
         self._goals: dict[int, tuple[int, int, ToughHost | None]] = {}
+        # The data directory with which each of them began to.
+        self._uids: dict[int, int] = {}
 
     def look(self) -> None:
         """Called every few simulated milliseconds while the nemesis is at work."""
@@ -58,7 +61,8 @@ class Vigil:
         able = [host for host in world.hosts.values() if host.node_id in voters and self._is_able(host)]
         size = len(voters) // 2 + 1
         circle = self._circle(able, size)
-        standing = (voters, circle, *(host.life for host in able))
+        reached = tuple(self._world.is_open(one, other) for one, other in permutations(voters, 2))
+        standing = (voters, circle, reached, *(host.life for host in able))
         if standing != self._serving_state or now_us < world.nemesis.disturbed_us:
             self._changed_us = now_us
         self._leader = self._leading(able, size)
@@ -79,7 +83,9 @@ class Vigil:
         for node_id, host in world.hosts.items():
             applied = host.core.machine.applied_index if host.core is not None else 0
             index, since_us, whose = self._goals.get(node_id, (0, 0, None))
-            is_hindered = now_us < world.nemesis.disturbed_us or host.is_still() or host.slow_us or bool(world.twins)
+            is_anew = host.uid != self._uids.get(node_id)
+            self._uids[node_id] = host.uid
+            is_hindered = is_anew or now_us < world.nemesis.disturbed_us or host.is_still() or host.slow_us or bool(world.twins)
             if leader is None or leader.core is None or whose is not leader or is_hindered or applied >= index:
                 goal = leader.core.machine.applied_index if leader is not None and leader.core is not None else 0
                 self._goals[node_id] = (goal, now_us, leader)
@@ -104,11 +110,12 @@ class Vigil:
 
     def _voters(self) -> tuple[int, ...]:
         """Those of the newest membership that is in force anywhere; none while it changes."""
-        cores = [host.core for host in self._world.hosts.values() if host.core is not None]
-        newest = max(cores, key=lambda core: core.peer.committed_index, default=None)
-        if newest is None or newest.peer.membership.is_joint:
+        peers = [host.core.peer for host in self._world.hosts.values() if host.core is not None]
+        known = self._committed_index = max([self._committed_index, *(peer.committed_index for peer in peers)])
+        newest = max(peers, key=lambda peer: (min(peer.last_index, known), peer.committed_index, peer.last_epoch), default=None)
+        if newest is None or newest.membership.is_joint:
             return ()
-        return tuple(newest.peer.membership.voters)
+        return tuple(newest.membership.voters)
 
     def _is_able(self, host: ToughHost) -> bool:
         is_one = host.node_id not in self._world.twins

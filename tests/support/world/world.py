@@ -455,8 +455,10 @@ class Simulation:
         ensure(is_kept, "Z1", f"node {host.node_id} falls from epoch {known} to {peer.epoch}")
         self._epochs[host.uid] = peer.epoch
         is_known = host.node_id not in self.twins
-        if host.node_id in self.unnoticed_us:  # it hears nothing while it stands still
-            is_known &= self.heap.now_us >= max(self.unnoticed_us[host.node_id], host.resumes_us + NOTICED_US)
+        if host.node_id in self.unnoticed_us:  # nothing is heard, or said, by who stands still
+            resumed_us = max(each.resumes_us for each in self.hosts.values())
+            is_known &= self.heap.now_us >= max(self.unnoticed_us[host.node_id], resumed_us + NOTICED_US)
+            is_known &= not host.core.rejoining._anew  # which it is writing down
         if host.core.rejoining.is_sound:
             self._sound.add(host.uid)
         if host.node_id in self.lossy and host.core.rejoining.is_sound and is_known:

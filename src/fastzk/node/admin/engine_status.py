@@ -75,12 +75,12 @@ class EngineStatus:
         """Another node has told how many clients it has."""
         self.loads.on_message(sender, load)
 
-    def publish(self, peer: Peer, heard: list[int], now_ms: int, certificate_days: int = 0) -> None:
+    def publish(self, peer: Peer, heard: list[int], now_ms: int, certificate_days: int = 0, lacks_room: bool = False) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late."""
         self._ticks += 1
         close = set(heard) & set(peer.streaming())
         voters = set(filter(peer.membership.has_voter, close))
-        self._elections.look(peer.leader_id, peer.epoch, now_ms)
+        self._elections.look(peer.leader_id, peer.epoch, now_ms, is_own=peer.is_leading())
         if self._first_committed < 0:
             self._first_committed = peer.committed_index
         values = {
@@ -104,6 +104,7 @@ class EngineStatus:
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
             "peer_certificate_days": certificate_days,
+            "disk_full": int(lacks_room),
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,
         }

@@ -80,6 +80,7 @@ class AgreedRoom:
         self._writer = writer
         self._own = _Node(tree_bytes, is_full=False, heard_ms=0)
         self._others: dict[int, _Node] = {}
+        self._is_waiting = False  # the log, for room
         self._snapshot_bytes = self._next_snapshot()  # when the disk was looked at last
         self._proposed, self._proposed_ms = (0, False), -ASK_MS
 
@@ -107,12 +108,13 @@ class AgreedRoom:
             reserve += reserve // 4  # what was made free must be worth it
         room = free if free >= reserve else free + sum(map(self._disk.taken, self._directories))
         was_full, is_full = self._own.is_full, self._writer.lacks_room or room < reserve
-        if is_full and not was_full:
-            why = "writes wait until there is more" if self._writer.lacks_room else "the next snapshots and the log need them"
-            logger.warning("the disk is full: %d MiB are free; %s", free >> 20, why)
+        if self._writer.lacks_room and not self._is_waiting:
+            logger.warning("the disk is full: the log waits for room, and with it writes and new clients; reads go on")
+        elif is_full and not was_full:
+            logger.warning("the disk is nearly full: %s", _of_what(room, reserve))
         elif was_full and not is_full:
-            logger.info("the disk has room again: %d MiB are free", free >> 20)
-        self._own.is_full = is_full
+            logger.info("the disk has room again: %s", _of_what(room, reserve))
+        self._own.is_full, self._is_waiting = is_full, self._writer.lacks_room
         left = free - max(snapshot - written, 0)
         log_bytes = min(spare // 4, THRIFTY_LOG_BYTES) if left < 2 * spare else 0
         return DiskRoom(log_bytes, snapshot, is_urgent=left < spare // 2, is_news=is_full != was_full)
@@ -159,3 +161,8 @@ class AgreedRoom:
                 "the tree may grow again: there is room on the disks"
             )
         return [make_entry(OpCode.ROOM, tree_bytes.to_bytes(8, "little") + int(is_closed).to_bytes(8, "little"))]
+
+
+def _of_what(room: int, reserve: int) -> str:
+    """What there is, and what there must be."""
+    return f"{room >> 20} MiB are free or may be, and the log and the next snapshots need {(reserve >> 20) + 1}"

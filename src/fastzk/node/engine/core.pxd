@@ -1,34 +1,43 @@
 """The types of core.py for the compiler; what things mean stands there."""
 
 cimport cython
-from fastzk._core.apply.blocks cimport first_op, take_reconfigs
+from fastzk._core.apply.blocks cimport count_entries
 from fastzk._core.apply.machine cimport Machine
+from fastzk.node.engine.disk_tasks cimport DiskTasks
+from fastzk.node.engine.log_history cimport LogHistory
 from fastzk.node.engine.session_clock cimport SessionClock
 from fastzk.node.engine.log_matching cimport LogMatching
 from fastzk.node.engine.commit_notices cimport CommitNotices
 from fastzk.node.engine.pending_writes cimport Pending
+from fastzk.node.engine.proposing cimport Proposing
 from fastzk.node.engine.read_index cimport ReadIndex
+from fastzk.node.engine.silence cimport Silence
 from fastzk.node.engine.snapshots cimport Snapshots
 from fastzk.node.engine.worker_updates cimport WorkerUpdates
 from fastzk.raft.messages cimport Append, AppendReply, Range
 from fastzk.raft.peer cimport Peer
 from fastzk.raft.ready cimport Ready
 from fastzk.state.log_clock cimport LogClock
-from fastzk.storage.log cimport LogWriter
+from fastzk.storage.log cimport Done, LogWriter
+from fastzk.wire.ensemble cimport Forward
+
+cdef long long READ, TOUCH, WRITES
 
 
 cdef class NodeCore:
     cdef object _config
     cdef object _world
     cdef object _nodes
+    cdef object _workers
+    cdef object _tells
     cdef readonly object log
     cdef readonly object notes
-    cdef readonly object promises
-    cdef readonly object files
+    cdef readonly DiskTasks promises
+    cdef readonly DiskTasks files
     cdef long long _vouching
     cdef Ready _held
     cdef object _vote
-    cdef readonly object history
+    cdef readonly LogHistory history
     cdef readonly LogWriter writer
     cdef readonly Machine machine
     cdef object _logged_members
@@ -41,8 +50,8 @@ cdef class NodeCore:
     cdef object _fetching
     cdef object _slow_disk
     cdef object _trees
+    cdef readonly Proposing proposing
     cdef Pending _pending
-    cdef long long _gathers_until_ms
     cdef bint _was_leader
     cdef bint _is_desk_open
     cdef CommitNotices _commit_notices
@@ -53,8 +62,7 @@ cdef class NodeCore:
     cdef readonly SessionClock session_clock
     cdef long long _ticks
     cdef long long _ticks_due
-    cdef dict _heard_ticks
-    cdef dict _unheard
+    cdef Silence _silence
     cdef long long _floor_index
     cdef readonly bint is_left_over
     cdef long long _now_ms
@@ -74,21 +82,24 @@ cdef class NodeCore:
     cpdef take_back(self)
     cpdef append_ahead(self, message, long long now_ms)
     cpdef bint wake(self, long long now_ms, long long wall_ms) except -1
+
+    @cython.locals(done=Done)
     cdef bint _hear_log(self) except -1
     cpdef on_node_message(self, sender, message)
+    cdef _hear_reply(self, sender, AppendReply message)
+    cdef _hear_append(self, sender, Append message)
+    cdef _hear_forward(self, sender, Forward message)
     cpdef on_worker_message(self, long long kind, number, count, long long round_, payload)
     cdef _add(self, bytes entries, count)
     cpdef finish(self)
+    cdef _tell_commits(self)
 
     @cython.locals(reply=AppendReply)
     cpdef prepare(self)
     cdef _pass_on(self)
-    cdef bint _may_propose(self) except -1
     cpdef bint is_gathering(self) except -1
     cpdef long long due_ms(self) except -1
     cdef bint _propose(self) except -1
-    cdef _propose_block(self, list entries, count)
-    cpdef seal(self, list entries, count, kind=*)
 
     @cython.locals(ready=Ready)
     cdef _do_ready(self)

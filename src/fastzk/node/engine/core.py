@@ -23,11 +23,10 @@ import logging
 from functools import partial
 
 from fastzk import limits
-from fastzk._core.apply.blocks import count_entries, first_op, make_entry, seal, take_reconfigs
+from fastzk._core.apply.blocks import count_entries, make_entry
 from fastzk._core.memory.arena import Arena
 from fastzk.config import NodeConfig
 from fastzk.defs import OpCode
-from fastzk.limits import GATHER_MS
 from fastzk.node.admin.zk_config_text import client_address
 from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.agreed_settings import AgreedSettings
@@ -40,22 +39,22 @@ from fastzk.node.engine.log_history import LogHistory
 from fastzk.node.engine.log_matching import LogMatching
 from fastzk.node.engine.logged_members import LoggedMembers
 from fastzk.node.engine.peer_addresses import PeerAddresses
-from fastzk.node.engine.pending_writes import Pending
 from fastzk.node.engine.ports import World
+from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.session_clock import SessionClock
+from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.slow_disk import SlowDisk
 from fastzk.node.engine.snapshots import Fetching, Sharing, Snapshots
 from fastzk.node.engine.startup import file_bytes, loaded, peer_of, recovered
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.node.process.restart import StartAnew
-from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, Vote
-from fastzk.raft.peer import Busy, EpochFull, NotLeader
+from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, TimeoutNow, Vote, VoteReply
 from fastzk.raft.ready import Ready
 from fastzk.state.founding import SoundState
-from fastzk.state.known_directories import UNHEARD, silent
+from fastzk.state.known_directories import UNHEARD
 from fastzk.storage.checked import CheckedText
 from fastzk.storage.data_directory import MEMBERS_NAME, first_rules
 from fastzk.storage.disk_thread import Task
@@ -74,7 +73,7 @@ class NodeCore:
     def __init__(self, config: NodeConfig, arena: Arena, world: World, now_ms: int) -> None:
         self._config = config
         self._world = world
-        self._nodes = world.nodes
+        self._nodes, self._workers, self._tells = world.nodes, world.workers, world.tells
         directory = str(config.data_dir)
         store = SnapshotStore(world.disk, f"{directory}/snapshots")
         found = recovered(config, world, store)
@@ -101,7 +100,6 @@ class NodeCore:
         self._fetching = Fetching(store, world.nodes.send, self.files)
         self._slow_disk = SlowDisk(self.peer)
         self._trees = Trees(config, world, self.machine, self.snapshots, self.files)
-        self._pending = Pending(world.pending_bytes_max)  # on a follower they leave at the end of the turn
         # Prepared: an acknowledgement, for the log thread, which has told it up to an index.  Open: what only a leader does is not
         # ended yet.  Left: what the log thread has done is not taken in this turn yet.
         self._has_prepared = self._was_leader = self._is_desk_open = self._is_log_left = False
@@ -110,14 +108,15 @@ class NodeCore:
         self._generation = 0
         self.session_clock = SessionClock(config.tick_time_ms, now_ms)
         self._ticks, self._ticks_due = 0, 1  # so many does the next one count for
-        self._heard_ticks: dict[int, int] = {}  # when each other node spoke last
-        self._unheard: dict[int, int] = {}  # what a leader has told of those that did not
+        self._silence = Silence()
         self._floor_index = self._told_index = 0  # floor: what the vote file says is committed and on our disk
         self.is_left_over = False  # committed ranges wait to be applied: the next turn is to begin at once
-        self._now_ms, self._wall_ms, self._gathers_until_ms = now_ms, 0, 0
+        self._now_ms, self._wall_ms = now_ms, 0
         rules = first_rules(world.disk, directory, config.node_id, world.uid)
         self._agreed_settings = AgreedSettings(config.node_id, self.machine, self.writer.queued_time_ms, world.nodes, rules)
         self._clock = self._agreed_settings.clock
+        self.proposing = Proposing(self.peer, self.writer, self._clock, world.tells, world.pending_bytes_max, now_ms)
+        self._pending = self.proposing.pending
         self.agreed_room = AgreedRoom(
             config.node_id, self.machine, arena, world.tree_bytes, world.disk, self.writer, store.directory
         )
@@ -126,9 +125,18 @@ class NodeCore:
         self.next_tick_ms = now_ms + limits.TICK_MS
         self._peer_addresses = PeerAddresses(config, self._logged_members, world.nodes)
         housekeeping = Housekeeping(config, self.machine, arena)
-        clock, addresses, settings = self.session_clock, self._peer_addresses, self._agreed_settings
         self.leader_duties = LeaderDuties(
-            config, self, self.peer, self.machine, clock, addresses, housekeeping, self.rejoining, settings, self.agreed_room
+            config,
+            self.proposing,
+            self.ask_again,
+            self.peer,
+            self.machine,
+            self.session_clock,
+            self._peer_addresses,
+            housekeeping,
+            self.rejoining,
+            self._agreed_settings,
+            self.agreed_room,
         )
         self._reconfig = self.leader_duties.reconfig
         self._is_reconfiguring = False  # time, or an entry that is applied, may move it on
@@ -165,9 +173,11 @@ class NodeCore:
         self.is_left_over = False
         self.session_clock.advance(now_ms)
         self._now_ms, self._wall_ms = now_ms, wall_ms
-        for tasks in (self.promises, self.files):
-            if tasks.is_busy:
-                tasks.take_done()
+        self.proposing.advance(now_ms, wall_ms)
+        if self.promises.is_busy:
+            self.promises.take_done()
+        if self.files.is_busy:
+            self.files.take_done()
         has_ticked = now_ms >= self.next_tick_ms
         if has_ticked:
             # Who did not run for a while (stopped, starved) must first hear what has arrived meanwhile: it ticks once, not once for
@@ -190,12 +200,11 @@ class NodeCore:
         if self._log_matching.ahead is not None:
             return False
         self._is_log_left = False
-        done = self.writer.take_done()
-        if done is None:
+        if (done := self.writer.take_done()) is None:
             return False
-        self.peer.is_patient = self._world.workers.are_patient()
+        self.peer.is_patient = self._workers.are_patient()
         self.peer.synced(done.last_index, done.epoch, self._generation, done.last_index <= self._told_index)
-        self._world.tells.synced(done.syncs, done.sync_ns)
+        self._tells.synced(done.syncs, done.sync_ns)
         if self.history.is_due:
             self.history.save(self.peer.synced_index)
         return True
@@ -203,11 +212,14 @@ class NodeCore:
     def _tick(self) -> None:
         if self._fetching.has_arrived:
             raise StartAnew("a snapshot has been fetched, which is to be begun with")
-        if self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
-            self._world.nodes.send_all(self._present())
+        is_one_silent = self._silence.look(self._led(), self._ticks)
+        if is_one_silent:
+            self.session_clock.lose(limits.SILENT_TICKS * limits.TICK_MS)
+        if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
+            self._nodes.send_all(self._present())
         self.worker_updates.tick()
-        if self.rejoining.tick(self.peer) and self.peer.leader_id:
-            self._world.nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
+        if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
+            self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
         self._fetching.tick(self._now_ms, self.machine.applied_index)
         self._sharing.tick(self._now_ms, self.peer.behind())
         if self._ticks % limits.TEND_TICKS == 0:
@@ -229,9 +241,10 @@ class NodeCore:
         return self.peer.leader_id is not None and self.writer.in_flight_count == 0 and not self.rejoining.is_new
 
     def _tend(self) -> None:
-        """What is in no hurry."""
+        """What is in no hurry.  Raises LogFailed if the log thread has failed at what it does while nobody writes."""
+        self.writer.raise_failure()
         if self.snapshots.save_room(self.agreed_room.look(self.snapshots.written())):
-            self._world.nodes.send_all(self._present())
+            self._nodes.send_all(self._present())
         self._trees.compare(self.peer.membership.voters, self._now_ms)
         if self.snapshots.tend(self._sharing.fetched()):
             self.peer.purged()
@@ -240,36 +253,48 @@ class NodeCore:
     def _present(self) -> Present:
         """What the others are told: that we are there, and what we are."""
         address = self._config.peers.get(self._config.node_id)
-        others = [each for each in self.peer.membership.ids if each != self._config.node_id] if self.is_leader else []
-        self._unheard = silent(others, self._heard_ticks, self._ticks)
         room = self.agreed_room.facts()
-        return self.rejoining.present(str(client_address(self._config) or ""), str(address or ""), self._unheard, room)
+        return self.rejoining.present(str(client_address(self._config) or ""), str(address or ""), self._silence.told, room)
+
+    def _led(self) -> list[int]:
+        """The nodes that this one leads."""
+        return [each for each in self.peer.membership.ids if each != self._config.node_id] if self.is_leader else []
 
     def on_node_message(self, sender: int, message: EnsembleMessage) -> None:
         """Another node said something.  Raises ProtocolError, and changes nothing, if no correct node says it."""
-        self._heard_ticks[sender] = self._ticks
-        if sender in self._unheard:
-            self._world.nodes.send(sender, self._present())
+        if self._silence.heard(sender, self._ticks):
+            self._nodes.send(sender, self._present())
         if isinstance(message, AppendReply):
-            self.peer.step(message)
-            self._commit_notices.on_message(sender, message.is_patient)
-            self.worker_updates.on_follower(self._now_ms)
+            self._hear_reply(sender, message)
+        elif isinstance(message, Append):
+            self._hear_append(sender, message)
+        elif isinstance(message, Forward):
+            self._hear_forward(sender, message)
+        else:
+            self._hear_other(sender, message)
+
+    def _hear_reply(self, sender: int, message: AppendReply) -> None:
+        self.peer.step(message)
+        self._commit_notices.on_message(sender, message.is_patient)
+        self.worker_updates.on_follower(self._now_ms)
+
+    def _hear_append(self, sender: int, message: Append) -> None:
+        if message.ranges and not self._log_matching.check(message):
             return
-        if isinstance(message, Append):
-            if message.ranges and not self._log_matching.check(message):
-                return
-            self.peer.step(message)
-            if message.ranges:
-                self._log_matching.taken(message.ranges[-1])
-            self.worker_updates.on_committed(message.committed_index, self._now_ms)
-            return
+        self.peer.step(message)
+        if message.ranges:
+            self._log_matching.taken(message.ranges[-1])
+        self.worker_updates.on_committed(message.committed_index, self._now_ms, sender == self.peer.leader_id)
+
+    def _hear_forward(self, sender: int, message: Forward) -> None:
+        # What was meant for another epoch's leader is on its way again in a newer round: an old copy must not come last.
+        if self.peer.is_leading() and message.epoch == self.peer.epoch:
+            self._commit_notices.passed_on(sender, self._now_ms)
+            if not self._read_index.on_question(sender, message):
+                self._add(message.entries, message.count)
+
+    def _hear_other(self, sender: int, message: EnsembleMessage) -> None:
         match message:
-            case Forward():
-                # What was meant for another epoch's leader is on its way again in a newer round: an old copy must not come last.
-                if self.is_leader and message.epoch == self.peer.epoch:
-                    self._commit_notices.passed_on(sender, self._now_ms)
-                    if not self._read_index.on_question(sender, message):
-                        self._add(message.entries, message.count)
             case Committed():
                 self._read_index.on_answer(message.question, message.index)
             case Touch():
@@ -281,11 +306,11 @@ class NodeCore:
             case Sample():
                 self._trees.on_message(sender, message)
             case Load():
-                self._world.tells.on_load(sender, message)
+                self._tells.on_load(sender, message)
             case Rejoin():
                 entry = self.rejoining.entry_for(sender, message.nonce) if self.is_leader else None
-                if entry is not None and not self.leader_duties.let_rejoin(sender, entry):
-                    self.add(entry, 1)
+                if entry is not None:
+                    self.leader_duties.let_rejoin(sender, entry)
             case Offer():
                 if sender == self.peer.leader_id:
                     self._fetching.offered(sender, self.peer.epoch, message, self.machine.applied_index, self._now_ms)
@@ -295,7 +320,7 @@ class NodeCore:
                 self._agreed_settings.on_message(sender, message, self._now_ms, self._wall_ms)
             case Piece():
                 self._fetching.on_message(sender, message, self._now_ms)
-            case _:
+            case Vote() | VoteReply() | TimeoutNow():
                 self.peer.step(message)
 
     def _hear_present(self, sender: int, present: Present) -> None:
@@ -305,24 +330,26 @@ class NodeCore:
         if sender == self.peer.leader_id:
             self.worker_updates.hear_silence(dict(present.uids).get(UNHEARD + self._config.node_id, 0), self._now_ms)
         if present.state is SoundState.NEW and not self.rejoining.is_new:
-            self._world.nodes.send(sender, self._present())
+            self._nodes.send(sender, self._present())
         self._peer_addresses.on_message(sender, present.address, self._now_ms)
 
     def node_lost(self, node_id: int) -> None:
         """Another node has closed its link."""
         if node_id == self.peer.leader_id:
             self.worker_updates.lose()
+        elif self.is_leader:
+            self.session_clock.lose(0)
         self.peer.peer_lost(node_id)
 
     def node_skipped(self, node_id: int) -> None:
         """Something that another node sent has not arrived."""
         if self.is_leader:
-            self._world.nodes.send(node_id, Resend())
+            self._nodes.send(node_id, Resend())
 
     def on_worker_message(self, kind: int, number: int, count: int, round_: int, payload: bytes) -> None:
         """A worker said something."""
         if kind == WRITES:
-            assert count_entries(payload, node_id=self._config.node_id, worker=number) == count, f"worker {number} miscounts"
+            assert count_entries(payload, self.peer.node_id, number) == count, f"worker {number} miscounts"
             if round_ == self.worker_updates.round:
                 self._add(payload, count)
         elif kind == TOUCH:
@@ -332,6 +359,11 @@ class NodeCore:
         else:
             logger.error("worker %d sent a message of unknown kind %d", number, kind)
 
+    def worker_gone(self, number: int) -> None:
+        """A worker is no longer there, nor what it has heard and not told yet."""
+        self.worker_updates.gone(number)
+        self._touch(b"")
+
     def _add(self, entries: bytes, count: int) -> None:
         if not self._pending.add(entries, count):
             self.worker_updates.lose()
@@ -340,7 +372,7 @@ class NodeCore:
         if self.is_leader:
             self.session_clock.touch(session_ids)
         elif self.peer.leader_id:
-            self._world.nodes.send(self.peer.leader_id, Touch(session_ids))
+            self._nodes.send(self.peer.leader_id, Touch(session_ids))
 
     # --- what comes of it
 
@@ -368,19 +400,23 @@ class NodeCore:
         if self._is_log_left and self._hear_log():  # nobody has waited for it
             self._do_ready()
         self._read_index.tell()
-        self.machine.send_commits(self._world.workers)
+        self.machine.send_commits(self._workers)
         if self._ticks_due > 1 and self.peer.leader_id is None:
             # An election has begun, which goes by ticks.
             self._ticks_due = 1
             self.next_tick_ms -= limits.TICK_MS
-        self._commit_notices.tell(self._now_ms, self.peer.membership.ids)
+        self._tell_commits()
         self.writer.set_awaited(self.peer.is_sync_awaited() or self.writer.is_full())
+
+    def _tell_commits(self) -> None:
+        if self._commit_notices.has_news:
+            self._commit_notices.tell(self._now_ms, self.peer.membership.ids)
 
     def prepare(self) -> None:
         """The engine is about to wait: until wake() the log thread may acknowledge by itself what it syncs."""
         self._has_prepared = self.writer.is_appending() and not self._vouching and not self._was_leader
         if self._has_prepared:
-            self.peer.is_patient = self._world.workers.are_patient()
+            self.peer.is_patient = self._workers.are_patient()
             if (reply := self.peer.reply_ahead()) is not None and self.peer.leader_id:
                 self._nodes.prepare(self.peer.leader_id, reply)
 
@@ -400,92 +436,38 @@ class NodeCore:
 
     def _pass_on(self) -> None:
         if self.peer.is_leading():
-            while self._pending and self._may_propose() and self._propose():
+            while self._pending and self.proposing.may_propose() and self._propose():
                 self._do_ready()
             return
         leader_id = self.peer.leader_id
-        for count, entries in self._pending.take_all():
+        while self._pending:
+            count, entries = self._pending.take_joined()
             # Without a leader they are dropped: the round that the next one begins brings them back.
-            if leader_id and not self._world.nodes.send(leader_id, Forward(count, entries, self.peer.epoch)):
+            if leader_id and not self._nodes.send(leader_id, Forward(count, entries, self.peer.epoch)):
                 self.worker_updates.lose()
-
-    def _may_propose(self) -> bool:
-        """Whether the next block is to be made now.  While the one before is on its way it gathers more writes: a block costs all
-        nodes nearly the same, however many it holds.  It does so for a moment only, since other nodes may be far away."""
-        if self._vouching or self.writer.is_full():
-            return False
-        return self.peer.is_settled() or self._now_ms >= self._gathers_until_ms
 
     def is_gathering(self) -> bool:
         """Whether the workers may go on collecting writes, since no block could be made of them now."""
-        return self.peer.is_leading() and not self._may_propose()
+        return self.proposing.is_gathering()
 
     def due_ms(self) -> int:
         """When the next turn is to begin at the latest."""
         due_ms = self.next_tick_ms
-        if self.is_gathering() and self._now_ms < self._gathers_until_ms:
-            due_ms = min(due_ms, self._gathers_until_ms)
-        return min(due_ms, self._commit_notices.due_ms) if self._commit_notices.due_ms else due_ms
+        return min(due_ms, self.proposing.due_ms() or due_ms, self._commit_notices.due_ms or due_ms)
 
     def _propose(self) -> bool:
-        taken = self._pending.take_block()
-        entries, count, reconfigs = [], 0, []
-        for batch_count, batch in taken:
-            # A request for other members is logged with its answer, when there is one.
-            rest, rest_count, found = take_reconfigs(batch, batch_count)
-            reconfigs += found
-            if rest_count:
-                entries.append(rest)
-                count += rest_count
-        try:
-            if count:
-                self._propose_block(entries, count)
-        except Busy:
-            self._pending.put_back(taken)
-            return False
-        except (NotLeader, EpochFull):
-            self._pending.take_all()
-            return False
+        is_done, reconfigs = self.proposing.propose()
         if reconfigs:
             self._reconfig.take(reconfigs, self.peer.last_index)
             self._is_reconfiguring = True
-        return True
-
-    def _propose_block(self, entries: list[bytes], count: int) -> None:
-        block = self.seal(entries, count)
-        self.peer.propose(count, block)
-        self._gathers_until_ms = self._now_ms + GATHER_MS
-        self._world.tells.proposed(len(block))
-
-    # --- the desk of a leader (leader_duties.py)
-
-    def add(self, entries: bytes, count: int) -> None:
-        """Takes a leader's own entries for one of the next blocks."""
-        self._pending.add(entries, count, is_own=True)
-
-    def drop(self, op: int) -> None:
-        """Takes a leader's own entries of an operation back, as far as they are in no block."""
-        self._pending.drop(op)
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether all that was added is in the log."""
-        return not self._pending
+        return is_done
 
     def ask_again(self, node_id: int) -> bool:
         """Has a node's workers send again what is unanswered; False when it could not be told."""
         if node_id == self._config.node_id:
             self.worker_updates.lose()
             return True
-        return self._world.nodes.send(node_id, Resend())
-
-    def seal(self, entries: list[bytes], count: int, kind: int = 0) -> bytes:
-        """The next block.  Raises NotLeader."""
-        if self._vouching:
-            raise NotLeader("what makes this node lead is not on its disk yet")
-        next_index, next_zxid, previous = self.peer.next_index, self.peer.next_zxid, self.writer.queued_checksum
-        time_ms = self._clock.stamp(self._now_ms, self._wall_ms, first_op(entries[0]) == OpCode.CLOCK)
-        return seal(entries, count, next_index, next_zxid, time_ms, previous, kind)
+        return self._nodes.send(node_id, Resend())
 
     def _do_ready(self) -> None:
         while not self._vouching and (ready := self.peer.ready()) is not None:
@@ -514,12 +496,14 @@ class NodeCore:
     def _vouch(self, save: Task) -> None:
         """Has something saved that promises rest on."""
         self._vouching += 1
+        self.proposing.is_held = True
         self.promises.do(save, self._vouched)
 
     def _vouched(self, error: Exception | None) -> None:
         if error is not None:
             raise error
         self._vouching -= 1
+        self.proposing.is_held = self._vouching > 0
         if not self._vouching:
             held, self._held = self._held, None
             if held is None or self._carry_out(held):
@@ -528,7 +512,8 @@ class NodeCore:
     def _carry_out(self, ready: Ready) -> bool:
         """Does what the consensus says.  False: there is more to apply, in the next turn."""
         self._hand_out(ready)
-        if ready.committed and not ready.is_more_committed and self._pending and self._is_desk_open and self._may_propose():
+        is_last = bool(ready.committed) and not ready.is_more_committed
+        if is_last and self._pending and self._is_desk_open and self.proposing.may_propose():
             # Other disks can begin with the next block while this node applies the last one.
             following = self.peer.ready() if self._propose() else None
             if following is not None:
@@ -537,10 +522,11 @@ class NodeCore:
                 self._hand_out(following)
         if ready.committed:
             # Whose clients wait there applies it while this node does.
-            self._commit_notices.tell(self._now_ms, self.peer.membership.ids)
-        for batch in ready.committed:
-            self._apply(batch)
-            self.peer.applied(batch.last_index)
+            self._tell_commits()
+            for batch in ready.committed:
+                self._apply(batch)
+                self.peer.applied(batch.last_index)
+            self.machine.send_commits(self._workers)
         if ready.is_new_leader:
             self._begin_epoch()
         # A long log after a restart: between its pieces the other nodes must be heard and answered.
@@ -575,8 +561,8 @@ class NodeCore:
         self._is_desk_open = True
         self._pending.put_back(self._agreed_settings.begin(self._now_ms, self._wall_ms, self.peer.membership))
         # Random, so that no block of one history is ever equal to one of another.
-        self._propose_block([make_entry(OpCode.EPOCH, self._world.random.randbytes(16))], 1)
-        self._world.tells.began_to_lead(self._now_ms)
+        self.proposing.propose_block([make_entry(OpCode.EPOCH, self._world.random.randbytes(16))], 1)
+        self._tells.began_to_lead(self._now_ms)
 
     def _apply(self, batch: Range) -> None:
         if not self.history.checksum:
@@ -586,8 +572,7 @@ class NodeCore:
         machine.apply(batch.payload)
         if batch.membership is not None and self._logged_members.apply(batch):
             self.files.do(partial(self._members_file.save, self._logged_members.applied.encode()))
-        rejoins = machine.take_rejoins()
-        if rejoins:
+        if rejoins := machine.take_rejoins():
             self.rejoining.applied(rejoins, batch.last_index, batch.epoch)
         if self.snapshots.is_due_after(batch):
             self.snapshots.begin(batch, self.history.checksum, self._logged_members.applied)

@@ -39,7 +39,7 @@ class DiskTasks:
 
     @property
     def fd(self) -> int:
-        """Readable when take_done() has something to do."""
+        """Written to when take_done() has something to do, or had."""
         return self._thread.fd
 
     def do(self, task: Task, then: Then | None = None) -> None:

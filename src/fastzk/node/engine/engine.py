@@ -5,6 +5,7 @@ One loop.  A turn takes in what has arrived (workers, other nodes, the log threa
 
 from __future__ import annotations
 
+import gc
 import logging
 import os
 import random
@@ -27,6 +28,7 @@ from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import AppendReply, ProtocolError
 from fastzk.raft.settings import Limits
+from fastzk.storage._pages import keep_one_heap
 from fastzk.storage.data_directory import check_still_there
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.empty_pages import EmptyPages
@@ -113,6 +115,7 @@ class Engine:
         self._workers = WorkerLinks(
             setup.rings, incarnation, min(limits.WORKER_LAG_BYTES_MAX, max(memory.on_way, 2 * limits.OUTPUT_BYTES_MAX))
         )
+        keep_one_heap()  # before there are threads, whose work is not to allocate
         self._waiter = Waiter()
         self._nodes = LinkedNodes(setup, incarnation, self._waiter)
         region = map_aligned(setup.arena_fd, limits.ARENA_BYTES, is_writable=True)
@@ -145,9 +148,8 @@ class Engine:
         self._empty_pages = EmptyPages(region, arena)
         self._ticks = 0
         self._tells_fd = self._tells.fd
-        for fd in (self._tells_fd, self._core.promises.fd, self._core.files.fd):
-            self._waiter.add(fd, fd)
-        for waker in (self._workers.waker, self._core.writer.fd):
+        self._waiter.add(self._tells_fd, self._tells_fd)
+        for waker in (self._workers.waker, self._core.writer.fd, self._core.promises.fd, self._core.files.fd):
             self._waiter.add_waker(waker)
 
     def run(self) -> None:
@@ -166,6 +168,7 @@ class Engine:
         )
         for note in core.notes:
             logger.warning("%s", note)
+        gc.freeze()  # what is there by now stays: a full collection that went through it would stop all writes for milliseconds
         try:
             while not self._is_ending:
                 self._turn()
@@ -204,16 +207,12 @@ class Engine:
         if links is not None:
             self._hear_nodes(links, heard)
         self._hear_workers()
-        for number, is_here in self._workers.take_changes():
-            if is_here:
-                core.worker_updates.came(number)
-            else:
-                core.worker_updates.gone(number)
         core.finish()
         if has_ticked:
             # Not before: a worker that sees it go on has been told how things are.
             self._on_tick()
-        self._say_serving()
+        if not self._has_said_serving:
+            self._say_serving()
         if self._is_leaving and not self._has_said_handed_over:
             self._hand_over(_monotonic_ms())
         if ready and self._tells_fd in ready:
@@ -222,9 +221,10 @@ class Engine:
     def _on_tick(self) -> None:
         self._ticks += 1
         if self._ticks % limits.TEND_TICKS == 0:
-            self._tells.publish(self._core.peer, self._nodes.heard(), _monotonic_ms(), self._nodes.certificate_days)
+            heard, days = self._nodes.heard(), self._nodes.certificate_days
+            self._tells.publish(self._core.peer, heard, _monotonic_ms(), days, self._core.writer.lacks_room)
             self._huge_pages.tend()
-            self._empty_pages.tend()
+            self._empty_pages.tend(self._huge_pages.ready)
             self._tell_load()
         if self._ticks % limits.PRESENT_TICKS == 0:
             check_still_there(str(self._config.data_dir))
@@ -265,6 +265,12 @@ class Engine:
         if self._workers.has_hole:
             self._workers.has_hole = False
             self._core.worker_updates.lose()
+        if self._workers.has_changes():
+            for number, is_here in self._workers.take_changes():
+                if is_here:
+                    self._core.worker_updates.came(number)
+                else:
+                    self._core.worker_gone(number)
 
     def _hand_over(self, now_ms: int) -> None:
         """Lets another node lead before this one ends, so that nobody has to wait for an election; then says so."""
@@ -278,7 +284,7 @@ class Engine:
     def _say_serving(self) -> None:
         """Tells the supervisor, once, that clients are served."""
         status = self._core.worker_updates.status
-        if self._has_said_serving or status is None or not status.is_serving:
+        if status is None or not status.is_serving:
             return
         if len(self._workers.numbers) < self._config.workers:
             return

@@ -8,9 +8,8 @@ not from what it was started with."""
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Protocol
 
 from fastzk._core.apply.blocks import Entry, make_entry
 from fastzk._core.apply.machine import RULES, Machine
@@ -20,6 +19,7 @@ from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.agreed_settings import AgreedSettings
 from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.peer_addresses import PeerAddresses
+from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.reconfig import ReconfigDriver
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.session_clock import SessionClock
@@ -30,33 +30,14 @@ from fastzk.wire.blocks import BLOCK_MEMBERS
 logger = logging.getLogger("fastzk.engine")
 
 
-class Desk(Protocol):
-    """Where a leader's own entries go (node/engine/core.py)."""
-
-    def add(self, entries: bytes, count: int) -> None:
-        """Into one of the next blocks."""
-
-    def drop(self, op: int) -> None:
-        """Takes back what was added of an operation, as far as it is in no block."""
-
-    def seal(self, entries: list[bytes], count: int, kind: int = 0) -> bytes:
-        """A block that is next in the log.  Raises NotLeader."""
-
-    def ask_again(self, node_id: int) -> bool:
-        """Has a node's workers send again what is unanswered.  False when it could not be told."""
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether all that was added is in the log."""
-
-
 class LeaderDuties:
     """One node's; it acts only while the node leads.  It is the Ensemble that reconfig.py asks for."""
 
     def __init__(
         self,
         config: NodeConfig,
-        desk: Desk,
+        proposing: Proposing,
+        ask_again: Callable[[int], bool],
         peer: Peer,
         machine: Machine,
         session_clock: SessionClock,
@@ -67,7 +48,9 @@ class LeaderDuties:
         agreed_room: AgreedRoom,
     ) -> None:
         self._config = config
-        self._desk = desk
+        self._proposing = proposing
+        # Has a node's workers send again what is unanswered; False when it could not be told.
+        self.ask_again = ask_again
         self._peer = peer
         self._machine = machine
         self._session_clock = session_clock
@@ -88,14 +71,14 @@ class LeaderDuties:
         if self._peer.membership_index == 0 or self._is_address_new() or self._is_directory_unnamed():
             self._propose_own_members()
         self.reconfig.step(now_ms)
-        is_idle = self._desk.is_idle
+        is_idle = self._proposing.is_idle
         for session_id, attach_zxid in self._session_clock.due(self._machine):
-            self._desk.add(make_entry(OpCode.CLOSE_SESSION, b"", session_id=session_id, attach_zxid=attach_zxid), 1)
+            self.propose(make_entry(OpCode.CLOSE_SESSION, b"", session_id=session_id, attach_zxid=attach_zxid))
         members = self.members if self.is_free and self._peer_addresses.members.is_settled else None
         for entry in self.housekeeping.due(self._peer.epoch, now_ms, wall_ms, self._peer.last_index, members, is_idle=is_idle):
-            self._desk.add(entry, 1)
+            self.propose(entry)
         for entry in self._agreed_room.due(now_ms, self._peer.membership):
-            self._desk.add(entry, 1)
+            self.propose(entry)
 
     def _is_address_new(self) -> bool:
         """Whether this node, which decides alone, was given another address than the log knows."""
@@ -117,15 +100,16 @@ class LeaderDuties:
         """Versions that know no rules could not read the names of directories."""
         return self._machine.rules > 0 or bool(members.directories)
 
-    def let_rejoin(self, node_id: int, entry: bytes) -> bool:
-        """Logs the entry of a node that rejoins together with its data directory, which speaks for it from then on.
+    def let_rejoin(self, node_id: int, entry: bytes) -> None:
+        """Logs the entry of a node that rejoins; where the log names directories, with the one that speaks for it from then on.
 
-        False where the log names no directories.  When it cannot be done now, the node asks again."""
+        When it cannot be done now, the node asks again."""
         known = self._peer_addresses.members
         members = self._rejoining.with_rejoining(known, node_id) if self._may_name(known) else None
-        if members is not None and not members.old_voters:
+        if members is None:
+            self.propose(entry)
+        elif not members.old_voters:
             self._log_members(members, [entry])
-        return members is not None
 
     def _propose_own_members(self) -> None:
         own, members = self._peer_addresses.own, self._peer_addresses.members
@@ -185,12 +169,12 @@ class LeaderDuties:
     def _log_members(self, members: Members, entries: Sequence[bytes]) -> bool:
         try:
             count = 1 + len(entries)
-            block = self._desk.seal([make_entry(OpCode.MEMBERS, members.encode()), *entries], count, BLOCK_MEMBERS)
+            block = self._proposing.seal([make_entry(OpCode.MEMBERS, members.encode()), *entries], count, BLOCK_MEMBERS)
             self._peer.propose_membership(block, count, members.membership)
         except (NotLeader, Busy, EpochFull, ChangePending):
             return False
         # What was to tell clients of the members before must not come behind what tells them of these.
-        self._desk.drop(OpCode.CONFIG)
+        self._proposing.drop(OpCode.CONFIG)
         return True
 
     def finalize(self, now_ms: int) -> list[int]:
@@ -200,10 +184,8 @@ class LeaderDuties:
         return lacking
 
     def propose(self, entry: bytes) -> None:
-        self._desk.add(entry, 1)
+        """Has an entry of the leader itself logged, in one of the next blocks."""
+        self._proposing.add(entry, 1)
 
     def transfer(self, node_id: int) -> None:
         self._peer.transfer(node_id)
-
-    def ask_again(self, node_id: int) -> bool:
-        return self._desk.ask_again(node_id)

@@ -70,7 +70,7 @@ class LogMatching:
 
     def taken(self, last: Range) -> None:
         """The consensus has heard of these blocks up to this one.  It may have refused them, or had them before."""
-        if self._peer.last_index != last.last_index or self._peer.last_epoch != last.epoch:
+        if not self._peer.ends_with(last):
             return
         checksum = block_checksum(last.payload)
         if checksum == self._writer.queued_end.last_checksum:

@@ -15,7 +15,7 @@ from fastzk.raft.messages import ProtocolError, Range
 from fastzk.state.members import Members
 from fastzk.storage.data_directory import IdentityError
 
-FORMER_MS = 30_000
+FORMER_MS = 9_000  # shorter than the log's patience with who is missed (transport/dialer.py): a former member may have ended
 
 
 class PeerAddresses:

@@ -6,5 +6,7 @@ cdef class Pending:
     cdef long long _bytes
     cdef long long _bytes_max
 
+    cpdef bint add(self, bytes entries, count, bint is_own=*) except -1
     cpdef list take_block(self)
+    cpdef tuple take_joined(self)
     cpdef list take_all(self)

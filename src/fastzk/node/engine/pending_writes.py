@@ -22,7 +22,7 @@ class Pending:
     def __bool__(self) -> bool:
         return bool(self._batches)
 
-    def add(self, entries: bytes, count: int, *, is_own: bool = False) -> bool:
+    def add(self, entries: bytes, count: int, is_own: bool = False) -> bool:
         """Takes a batch; False when there is no room for it.  For a leader's own entries there is: nobody would send them again."""
         if not is_own and self._bytes + len(entries) > self._bytes_max:
             return False
@@ -32,8 +32,9 @@ class Pending:
 
     def take_block(self) -> list[tuple[int, bytes]]:
         """Takes what one block holds: as many of the batches that wait as fit, in order, at least one."""
-        if self._bytes > limits.BLOCK_BYTES_MAX:
-            self._batches = self._in_turns()
+        if self._bytes <= limits.BLOCK_BYTES_MAX:
+            return self.take_all()
+        self._batches = self._in_turns()
         number, size = 1, len(self._batches[0][1])
         while number < len(self._batches) and size + len(self._batches[number][1]) <= limits.BLOCK_BYTES_MAX:
             size += len(self._batches[number][1])
@@ -41,6 +42,13 @@ class Pending:
         taken, self._batches = self._batches[:number], self._batches[number:]
         self._bytes -= size
         return taken
+
+    def take_joined(self) -> tuple[int, bytes]:
+        """The same as one batch: another node is sent one message, in whatever pieces they came."""
+        taken = self.take_block()
+        if len(taken) == 1:
+            return taken[0]
+        return sum([count for count, _ in taken]), b"".join([entries for _, entries in taken])
 
     def _in_turns(self) -> list[tuple[int, bytes]]:
         """The first batch of each worker, then the second of each..."""

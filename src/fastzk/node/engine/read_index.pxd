@@ -1,7 +1,10 @@
 """The types of read_index.py for the compiler; what things mean stands there."""
 
+from fastzk._core.apply.blocks cimport first_op
 from fastzk._core.apply.machine cimport Machine
 from fastzk.raft.peer cimport Peer
+
+cdef long long _SYNC
 
 
 cdef class ReadIndex:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import struct
 
-from fastzk._core.apply.blocks import make_entry
+from fastzk._core.apply.blocks import first_op, make_entry
 from fastzk._core.apply.machine import Machine
 from fastzk.defs import OpCode
 from fastzk.node.engine.ports import World
@@ -21,15 +21,16 @@ from fastzk.wire.ensemble import Committed, Forward
 
 ASK_AGAIN_MS = 500  # a question or its answer was lost on the way
 
-_ENTRY = struct.Struct("<8xi4xQ8xQ2xH")  # entry_t: op, session_id, serial, worker
+_SYNC = OpCode.SYNC
+_ENTRY = struct.Struct("<16xQ8xQ2xH")  # entry_t: session_id, serial, worker
 
 
 def question_of(message: Forward) -> int:
     """The number of the question that another node forwards; 0: they are writes."""
-    if message.count != 1:
+    if message.count != 1 or first_op(message.entries) != _SYNC:
         return 0
-    op, session_id, serial, worker = _ENTRY.unpack_from(message.entries)
-    return serial if op == OpCode.SYNC and session_id == worker == 0 else 0
+    session_id, serial, worker = _ENTRY.unpack_from(message.entries)
+    return serial if session_id == worker == 0 else 0
 
 
 class ReadIndex:
@@ -56,8 +57,9 @@ class ReadIndex:
             return
         number = self._machine.ask()
         if not number:
-            is_lost = self._peer.epoch != self._asked_epoch or now_ms - self._asked_ms >= ASK_AGAIN_MS
-            if self._asked == self._answered or not is_lost:
+            if self._asked == self._answered:
+                return
+            if self._peer.epoch == self._asked_epoch and now_ms - self._asked_ms < ASK_AGAIN_MS:
                 return
             number = self._asked
         self._asked, self._asked_ms, self._asked_epoch = number, now_ms, self._peer.epoch
@@ -81,11 +83,12 @@ class ReadIndex:
 
     def tell(self) -> None:
         """Tells other nodes what is confirmed for them, and has those syncs answered for which enough is applied."""
-        for node_id, number, index in self._peer.take_answers():
-            if node_id == self._node_id:
-                self.on_answer(number, index)
-            else:
-                self._world.nodes.send(node_id, Committed(number, index))
+        if self._peer.is_asked():
+            for node_id, number, index in self._peer.take_answers():
+                if node_id == self._node_id:
+                    self.on_answer(number, index)
+                else:
+                    self._world.nodes.send(node_id, Committed(number, index))
         if self._asked == self._answered:
             return
         applied_index = self._machine.applied_index

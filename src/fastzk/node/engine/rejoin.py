@@ -31,8 +31,6 @@ from fastzk.wire.ensemble import Present
 ASK_TICKS = 10
 # A node that asks again is proposed for again only after so many ticks.
 PROPOSE_TICKS = 20
-# From owning up to a loss to the start that acts on it: longer than a slow disk takes to write it down.
-ANEW_TICKS = 60
 
 _BODY = struct.Struct("<HQ")
 
@@ -55,8 +53,8 @@ class Rejoining:
         self._confirmed_index = 0
         # Whom we lead that has come back with less than it had, and what that was.
         self._lacking: dict[int, int] = {}
-        # When this node starts anew, in ticks, and why.
-        self._anew: tuple[int, str] | None = None
+        # Why this node starts anew, as soon as that is written down: the next start must find it.
+        self._anew = ""
         # When a rejoin of each node was proposed last, in ticks.
         self._proposed: dict[int, int] = {}
         self._ticks = 0
@@ -84,7 +82,7 @@ class Rejoining:
         formation = self._formation
         peer.confirmed.update(self._others.confirmed)
         if formation is None:
-            if self.is_sound and self._anew is None and sender == peer.leader_id and LACKS + self._node_id in facts:
+            if self.is_sound and not self._anew and sender == peer.leader_id and LACKS + self._node_id in facts:
                 self._has_less(facts[LACKS + self._node_id], nonce)
             return
         seen = {each: uid for each, uid in facts.items() if 0 < each < LACKS}
@@ -114,8 +112,7 @@ class Rejoining:
             f"the data directory was put back from an older copy: it has had entry {index}, which is committed, and came without"
         )
         self._file.save(self.soundness.rejoining(reason, nonce))
-        # Another thread writes it down, and the next start must find it.
-        self._anew = (self._ticks + ANEW_TICKS, f"node {self._node_id} does not vote until it is level again: {reason}")
+        self._anew = f"node {self._node_id} does not vote until it is level again: {reason}"
 
     def _note(self, peer: Peer) -> None:
         """Remembers what is on whose disk, and sees whether this directory still speaks for its number.  Raises IdentityError."""
@@ -129,11 +126,12 @@ class Rejoining:
                 "empty --data-dir"
             )
 
-    def tick(self, peer: Peer) -> bool:
-        """One unit of time has passed.  True when the leader is to be asked for a rejoin now.  Raises OSError, or IdentityError."""
+    def tick(self, peer: Peer, *, is_saving: bool = False) -> bool:
+        """One unit of time has passed.  True when the leader is to be asked for a rejoin now.  is_saving: what this node has
+        written down may not be on its disk yet.  Raises OSError, StartAnew or IdentityError."""
         self._ticks += 1
-        if self._anew is not None and self._ticks >= self._anew[0]:
-            raise StartAnew(self._anew[1])
+        if self._anew and not is_saving:
+            raise StartAnew(self._anew)
         self._note(peer)
         if self._proof is not None and peer.is_replaced:
             self._proof = None  # it was meant for another directory of our number
@@ -170,6 +168,7 @@ class Rejoining:
     def applied(self, rejoins: Iterable[tuple[int, int]], index: int, epoch: int) -> None:
         """Entries of this kind were applied, in the batch that ends at `index`, of that epoch."""
         for node_id, nonce in rejoins:
+            self._others.rejoined(node_id)
             is_ours = node_id == self._node_id and self.soundness.state is SoundState.REJOINING
             if is_ours and nonce == self.soundness.nonce:
                 self._proof = (index, epoch)

@@ -1,5 +1,7 @@
 """The types of session_clock.py for the compiler; what things mean stands there."""
 
+cdef long long SESSION_STEP_MS_MAX
+
 
 cdef class SessionClock:
     cdef readonly object table

@@ -61,8 +61,15 @@ class SessionClock:
             self._epoch = epoch
 
     def touch(self, session_ids: bytes) -> None:
-        """These sessions (u64 ids) were heard of just now."""
-        self.table.touch(array("Q", session_ids), self.session_ms)
+        """These sessions (u64 ids) were heard of just now; none: who would have told of some has died."""
+        if session_ids:
+            self.table.touch(array("Q", session_ids), self.session_ms)
+        else:
+            self.lose(0)
+
+    def lose(self, ago_ms: int) -> None:
+        """What a process or a node has heard of, until so long ago, may never have been told."""
+        self.table.lose(self.session_ms - ago_ms)
 
     def due(self, machine: Machine) -> list[tuple[int, int]]:
         """(session_id, attach_zxid) of those to end now, because their time is over or their end has begun."""

@@ -163,7 +163,8 @@ class Snapshots:
         if run.error is not None:
             logger.warning("the snapshot at entry %d was given up: %s; the log is kept on", self._job.meta.index, run.error)
         else:
-            logger.info("snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
+            level = logging.DEBUG if self._thrifty_bytes else logging.INFO  # on a disk that is nearly full there are very many
+            logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
             self._is_purge_due = True
         self._job = self._run = None
         self._writer.keep_free(0)

@@ -35,14 +35,16 @@ cdef class WorkerLinks:
     @cython.locals(ring=Ring)
     cpdef bint may_sleep(self) except -1
 
-    @cython.locals(ring=Ring, back=Ring)
+    @cython.locals(ring=Ring, back=Ring, place=Py_ssize_t, worker=_Worker, message=bytes, incarnation="unsigned long long",
+                   sequence="unsigned long long")
     cpdef list receive(self)
 
+    cpdef bint has_changes(self) except -1
     cpdef list take_changes(self)
 
     @cython.locals(worker=_Worker, ring=Ring)
     cpdef bint are_patient(self) except -1
     cpdef commit(self, number, bytes items, unsigned long long zxid)
 
-    @cython.locals(worker=_Worker)
+    @cython.locals(worker=_Worker, ring=Ring)
     cpdef _send(self, number, int kind, bytes payload, unsigned long long zxid, unsigned long long round_, bint can_wait)

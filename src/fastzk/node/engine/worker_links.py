@@ -84,6 +84,8 @@ class WorkerLinks:
             ring.wake_up()
             back = self._to[place]
             back.flush()
+            if ring.is_drained():
+                continue
             for message in ring.receive(MESSAGES_PER_TURN_MAX):
                 kind, number, count, incarnation, sequence, _, round_ = _unpack_link(message)
                 worker = self._workers.get(number)
@@ -110,6 +112,10 @@ class WorkerLinks:
         self.numbers = list(self._workers)
         self._changes.append((number, True))
 
+    def has_changes(self) -> bool:
+        """Whether a worker came or went."""
+        return bool(self._changes)
+
     def take_changes(self) -> list[tuple[int, bool]]:
         """Workers that came (True) and went (False) since the last call, in order."""
         changes, self._changes = self._changes, []
@@ -130,8 +136,9 @@ class WorkerLinks:
 
     def are_patient(self) -> bool:
         """Whether none of them waits for changes."""
-        for worker in self._workers.values():  # noqa: SIM110 - compiled, all() would be a generator
-            if not self._to[worker.place].is_left_alone():
+        for worker in self._workers.values():
+            ring = self._to[worker.place]
+            if not ring.is_left_alone():
                 return False
         return True
 
@@ -146,9 +153,9 @@ class WorkerLinks:
             return
         worker.said += 1
         head = link_head(kind, number, self._incarnation, worker.said, zxid, round_)
-        left = self._to[worker.place].send(head, payload, can_wait)
-        if left > self._lag_bytes_max:
+        ring = self._to[worker.place]
+        if ring.send(head, payload, can_wait) > self._lag_bytes_max:
             logger.info("worker %d does not keep up and is given up", number)
-            self._to[worker.place].forget()
+            ring.forget()
             self.give_up(number)
             self._changes.append((number, False))

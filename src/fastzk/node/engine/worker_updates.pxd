@@ -1,9 +1,12 @@
 """The types of worker_updates.py for the compiler; what things mean stands there."""
 
+cimport cython
 from fastzk._core.apply.machine cimport Machine
 from fastzk.node.engine.worker_links cimport NodeStatus
 from fastzk.raft.peer cimport Peer
 from fastzk.state.serving_state cimport ServingState
+
+cdef long long FOLLOWER, LEADER, LOOKING, OBSERVER, STANDALONE
 
 
 cdef class WorkerUpdates:
@@ -26,8 +29,10 @@ cdef class WorkerUpdates:
     cdef long long _told_round
 
     cpdef lose(self)
-    cpdef on_committed(self, long long index, long long now_ms)
+    cpdef on_committed(self, long long index, long long now_ms, bint is_leader)
     cpdef on_follower(self, long long now_ms)
     cpdef send_status(self, long long now_ms)
     cdef bint _is_removed(self, long long now_ms) except -1
+
+    @cython.locals(leader_id="long long", role="long long", is_serving=bint, is_read_only=bint)
     cdef NodeStatus _judge(self, long long now_ms, NodeStatus old)

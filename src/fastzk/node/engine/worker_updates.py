@@ -54,9 +54,11 @@ class WorkerUpdates:
         """Writes may have been lost."""
         self._is_round_due = True
 
-    def on_committed(self, index: int, now_ms: int) -> None:
-        """A leader has named its committed index."""
+    def on_committed(self, index: int, now_ms: int, is_leader: bool) -> None:
+        """Another node has named its committed index.  is_leader: the one that leads now."""
         self._serving_state.on_committed(index, now_ms)
+        if is_leader:
+            self._serving_state.on_leader(now_ms)
 
     def on_follower(self, now_ms: int) -> None:
         """Another node has answered this one, which leads."""
@@ -103,6 +105,8 @@ class WorkerUpdates:
         peer, standing = self._peer, self._serving_state
         leader_id = peer.leader_id or 0
         is_epoch_applied = self._machine.applied_zxid >> 32 == peer.epoch
+        if peer.is_leading():
+            standing.on_leader(now_ms)
         standing.update(now_ms, leader_id != 0, self._machine.applied_index, is_epoch_applied)
         if standing.is_alone and peer.is_leading() and len(peer.quorum.voters) == 1:
             # Who decides alone has nobody to hear from after it slept.

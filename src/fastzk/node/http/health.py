@@ -25,7 +25,10 @@ def live(still_s: int) -> tuple[HTTPStatus, str]:
 def ready(facts: NodeFacts, answering: int, still_s: int) -> tuple[HTTPStatus, str]:
     """The answer for who asks whether clients are served; answering: how many workers have said something."""
     if facts.is_serving and not facts.is_read_only:
-        return HTTPStatus.OK, f"ready: {_role(facts)}"
+        if not facts.engine["disk_full"]:
+            return HTTPStatus.OK, f"ready: {_role(facts)}"
+        if facts.mode != "standalone":  # others' disks write for its clients, too
+            return HTTPStatus.OK, f"ready: {_role(facts)}; its disk is full"
     return HTTPStatus.SERVICE_UNAVAILABLE, f"not ready: {_obstacle(facts, answering, still_s)}"
 
 
@@ -39,6 +42,8 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     """What keeps it from serving."""
     if not facts.engine["ticks"]:
         return "it reads its snapshot and its log"
+    if facts.engine["disk_full"]:
+        return "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
     if still_s > 1:
         return f"the engine has stood still for {still_s} s"
     if not answering:

@@ -1,0 +1,29 @@
+"""The types of proposing.py for the compiler; what things mean stands there."""
+
+from fastzk._core.apply.blocks cimport first_op, seal, take_reconfigs
+from fastzk.node.engine.pending_writes cimport Pending
+from fastzk.raft.peer cimport Peer
+from fastzk.state.log_clock cimport LogClock
+from fastzk.storage.log cimport LogWriter
+
+cdef long long GATHER_MS, _CLOCK
+
+
+cdef class Proposing:
+    cdef Peer _peer
+    cdef LogWriter _writer
+    cdef LogClock _clock
+    cdef object _tells
+    cdef readonly Pending pending
+    cdef public bint is_held
+    cdef long long _now_ms
+    cdef long long _wall_ms
+    cdef long long _gathers_until_ms
+
+    cpdef advance(self, long long now_ms, long long wall_ms)
+    cpdef bint may_propose(self) except -1
+    cpdef bint is_gathering(self) except -1
+    cpdef long long due_ms(self) except -1
+    cpdef tuple propose(self)
+    cpdef propose_block(self, list entries, count)
+    cpdef seal(self, list entries, count, kind=*)
