@@ -84,6 +84,8 @@ GOALS = [
          beside=FLOOR, reason="one read"),
     Goal("one setData after the other, on disk: p50", "versus", "p50_us", _one("setData", **DISK), 0.85, beside=ZK,
          reason="one write"),
+    Goal("one setData after the other, on disk: p99.9", "versus", "p999_us", _one("setData", **DISK), 1.0, beside=ZK,
+         reason="one write"),
     Goal("one setData after the other, on tmpfs: p50", "versus", "p50_us", _one("setData", **TMPFS), 0.8, beside=ZK,
          reason="one write"),
     Goal("setData, pipelined, beside its syncs and hand-overs alone", "floors_writes", "per_second", _load("setData", 50), 0.65,
@@ -121,6 +123,8 @@ GOALS = [
     Goal("Python client, pipelined gets", "pyclient", "per_second", _called("pipelined"), 20, at_least=True, beside=KAZOO),
     # the recipes, beside kazoo's on ZooKeeper
     *(_shared(recipe, contenders, bound) for recipe in ("lock", "queue", "counter") for contenders, bound in ((1, 1.3), (16, 3))),
+    Goal("counter: steps per second of 16 contenders, beside one write for each", "recipes", "per_second",
+         {"recipe": "counter", "contenders": 16}, 0.9, at_least=True, beside=FLOOR, reason="recipes"),
     # what is not throughput
     Goal("memory of a znode of 100 bytes, made by a client", "memory", "bytes_per_znode",
          {"data_bytes": 100, "znodes": MILLION, "made": "through the protocol", "of": "engine RSS"}, 250, "bytes", reason="memory"),
@@ -155,6 +159,8 @@ GOALS = [
     Goal("processor time of a getData at 10 million znodes, beside 1,000", "growth", "cpu_ns",
          {"op": "getData", "mode": "pipelined", "znodes": 10 * MILLION}, 1.5, beside=Beside(conditions={"znodes": 1_000}),
          reason="large tree"),
+    Goal("the same, beside that of 1,000 and the waits for memory alone", "growth", "cpu_ns",
+         {"op": "getData", "mode": "pipelined", "znodes": 10 * MILLION}, 1.1, beside=FLOOR, reason="large tree"),
     Goal("a listing, for each of its children: 100,000 beside 1,000", "growth", "cpu_ns_per_child",
          {"op": "getChildren", "children": 100_000}, 1.5, beside=Beside(conditions={"children": 1_000})),
 ]  # fmt: skip

@@ -5,16 +5,15 @@ Rule: it is shown only with goals that fall short, so it says nothing of whether
 
 REASONS = {
     "writes": (
-        "Three nodes, each of which logs and applies every write, share two cores and one disk with the load. For a third of "
-        "the time the cores wait for the disk. Of the rest three quarters are the engines'; half of that is applying (some "
-        "2,100 instructions for a setData, 3,400 for a create), the other half is there for each block of writes: copies between "
-        "sockets, the log and the tree, and turns of the engine in cold caches. Next: log files that are written "
-        "over instead of new ones, where a torn write is told from damage in another way than by zeros; and no changes put out "
-        "for workers without watches."
+        "Three nodes, each of which logs and applies every write, share two cores and one disk with the load. For a fifth of "
+        "the time the cores wait for the disk. Three fifths of the rest are the engines'; half of that is applying (some "
+        "2,100 instructions for a setData, 3,300 for a create), the other half is there for each block of writes: copies between "
+        "sockets, the log and the tree, and turns of the engine in cold caches. Next: turns without Python objects; log files "
+        "that are written over under load that lasts, too."
     ),
     "mix": (
-        "A client's reads behind a write wait for it, so the rate is the 600 requests under way, divided by what a write takes "
-        "under this load: some 2.5 ms, four times what it takes alone. Next: as above."
+        "Both cores are busy: two fifths of their time are the engines', a quarter is the workers', a sixth the load's. Few writes "
+        "make a block here, so most of an engine's time is the block's and not the writes'. Next: turns without Python objects."
     ),
     "one write": (
         "A write passes through six threads of two nodes, and through ten of three where its client is a follower's. These "

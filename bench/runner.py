@@ -7,6 +7,7 @@ How it works: beside the scenarios' own figures the book gets lines of scenario 
 for each scenario `begun`, then `took_s` or `failed_after_s`.  They carry commit and scale; what a scenario noted before it was
 begun again does not count any more (results.py)."""
 
+import compileall
 import importlib
 import signal
 import subprocess
@@ -71,6 +72,7 @@ def run(plan: Plan) -> int:
             print(f"{name}: done already for {commit} at scale {plan.scale:g} (--again repeats it)")
     if not todo:
         return 0
+    compileall.compile_dir(BENCH.parent / "src", quiet=1)  # as pip does: a start is not to compile what has changed since
     described = machine.of_machine(plan.book.parent)
     with Book(plan.book) as book:
         book.note(described)

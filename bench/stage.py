@@ -79,13 +79,9 @@ def _interrupt(number: int, frame: FrameType | None) -> None:
 
 
 def cpu_s(pids: Iterable[int]) -> float:
-    """Processor time that live processes have had, to the nanosecond: stat counts hundredths of a second.  Raises OSError when
-    one is gone, or where the kernel does not tell (CONFIG_SCHED_INFO)."""
-    spent_ns = 0
-    for pid in pids:
-        for thread in Path(f"/proc/{pid}/task").iterdir():
-            spent_ns += int((thread / "schedstat").read_text().split()[0])
-    return spent_ns / 1e9
+    """Processor time that live processes have had, to the nanosecond, with that of their threads that have ended.  Raises
+    OSError when one is gone."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # the clock that clock_getcpuclockid(3) names
 
 
 def cpu_percent(pids: Sequence[int], seconds: float) -> float:

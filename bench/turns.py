@@ -45,6 +45,7 @@ class Outcome:
     per_second: float
     p50_us: float | None = None
     p99_us: float | None = None
+    p999_us: float | None = None
 
     @staticmethod
     def of(result: Result, what: str) -> "Outcome":
@@ -53,7 +54,7 @@ class Outcome:
             errors = f"{result.errors} errors ({result.first_error})"
             raise RuntimeError(f"{what}: {result.operations} answers, {errors}, {result.disorders} out of order")
         latency = {} if result.read_us and result.write_us else result.read_us or result.write_us
-        return Outcome(result.per_second, latency.get("p50"), latency.get("p99"))
+        return Outcome(result.per_second, latency.get("p50"), latency.get("p99"), latency.get("p999"))
 
 
 @dataclass(frozen=True)
@@ -140,7 +141,7 @@ class Noter:
         """Measures the systems in turns and notes rate and latencies."""
         about = load.conditions | {"value_bytes": Workload.value_bytes} | dict(conditions)
         for turn, name, outcome in in_turns(systems, load, self.pace):
-            units = {"per_second": "1/s", "p50_us": "us", "p99_us": "us"}
+            units = {"per_second": "1/s", "p50_us": "us", "p99_us": "us", "p999_us": "us"}
             for measure, unit in units.items():
                 value = getattr(outcome, measure)
                 if value is not None:

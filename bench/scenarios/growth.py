@@ -4,7 +4,8 @@ Nodes that stand alone, one for each number of znodes, made from a snapshot and 
 10 connections send bursts of 50 requests for random ones of all znodes, each when the one before it is answered; `wall_ns` is
 what passes for a getData, `cpu_ns` the processor time of the node's workers for it, which the generator beside them changes
 less.  Synchronous: one connection, one request after the other, `p50_us` and `p99_us`.  Listings (getChildren) are asked for
-one after the other; `cpu_ns_per_child` is the workers' time.
+one after the other; `cpu_ns_per_child` is the workers' time.  The floor of a larger tree is the `cpu_ns` of the smallest and what
+random looks at so much memory take longer (waits.py).
 
 Numbers of znodes that do not fit into the free memory are left out, aloud."""
 
@@ -19,6 +20,7 @@ from fastzk.testing.ensemble import Node, wait_for
 from fastzk.wire import records
 from figures import Book, Condition, Figure
 from support.aged import DATA_BYTES, grow, path_of
+from waits import Memory
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 CHILDREN = (10, 1_000, 100_000)
@@ -45,11 +47,16 @@ def run(book: Book, scale: float) -> None:
         for size in sizes:
             if node := grown_node(stack, size):
                 grown[size] = node
+        memories = {size: Memory(size) for size in grown}
         turns = stage.scaled(TURNS, scale)
         for turn in range(1, turns + 1):
+            floors: list[float] = []
             for size, node in grown.items():
                 stage.say(f"growth: {size:,} znodes, turn {turn} of {turns}")
-                measure_reads(book, node, size, turn, scale)
+                cpu_ns = measure_reads(book, node, size, turn, scale)
+                waits_ns = memories[size].look_ns(turn)
+                floors.append(cpu_ns - waits_ns if not floors else floors[0])
+                book.note(Figure("growth", "floor", "cpu_ns", floors[0] + waits_ns, "ns", pipelined(size), turn))
     with stage.nodes(1) as ensemble:
         measure_listings(book, ensemble.node(1), scale)
 
@@ -74,20 +81,19 @@ def grown_node(stack: contextlib.ExitStack, size: int) -> Node | None:
     return node
 
 
-def measure_reads(book: Book, node: Node, size: int, turn: int, scale: float) -> None:
-    """One turn of getData, pipelined and synchronous."""
+def pipelined(size: int) -> dict[str, Condition]:
+    """Under which conditions its reads are."""
+    return {"op": "getData", "znodes": size, "mode": "pipelined", "connections": CONNECTIONS, "window": WINDOW}
+
+
+def measure_reads(book: Book, node: Node, size: int, turn: int, scale: float) -> float:
+    """One turn of getData, pipelined and synchronous; gives the processor time of the former."""
     chance = random.Random(turn)
     count = stage.scaled(BURSTS, scale, 10)
     requests = [request(1 + n % WINDOW, records.GetData(path_of(chance.randrange(size)), False)) for n in range(count * WINDOW)]
     bursts = [b"".join(requests[at : at + WINDOW]) for at in range(0, len(requests), WINDOW)]
     reply_bytes = data_reply_bytes(DATA_BYTES)
-    conditions: dict[str, Condition] = {
-        "op": "getData",
-        "znodes": size,
-        "mode": "pipelined",
-        "connections": CONNECTIONS,
-        "window": WINDOW,
-    }
+    conditions = pipelined(size)
     with Crowd.open([node.zk], CONNECTIONS) as crowd:
         # Every path before: the first touch of a page is the kernel's work and comes once in a node's life.
         crowd.pump(bursts, WINDOW, reply_bytes, SECONDS * scale)
@@ -95,12 +101,14 @@ def measure_reads(book: Book, node: Node, size: int, turn: int, scale: float) ->
         answered, took_s = crowd.pump(bursts, WINDOW, reply_bytes, SECONDS * scale)
         spent_s = stage.cpu_s(node.worker_pids()) - before_s
         book.note(Figure("growth", "fastzk", "wall_ns", took_s / answered * 1e9, "ns", conditions, turn))
-        book.note(Figure("growth", "fastzk", "cpu_ns", spent_s / answered * 1e9, "ns", conditions, turn))
+        cpu_ns = spent_s / answered * 1e9
+        book.note(Figure("growth", "fastzk", "cpu_ns", cpu_ns, "ns", conditions, turn))
         some = requests[: stage.scaled(SYNCHRONOUS, scale, 100)]
         took_us = latencies_us(crowd.streams[0], some, reply_bytes)
     conditions = {"op": "getData", "znodes": size, "mode": "synchronous", "connections": 1, "window": 1}
     for measure, share in (("p50_us", 0.5), ("p99_us", 0.99)):
         book.note(Figure("growth", "fastzk", measure, stage.quantile(took_us, share), "us", conditions, turn))
+    return cpu_ns
 
 
 def measure_listings(book: Book, node: Node, scale: float) -> None:

@@ -4,7 +4,7 @@ Contenders are threads of this process, each with a client of its own; all use t
 
   lock      taken and given back: hand-overs per second
   queue     an item put, got and consumed (LockingQueue): items per second
-  counter   raised by one: changes per second"""
+  counter   raised by one: changes per second; the floor is one write for each, to a znode that nobody else writes"""
 
 import contextlib
 import sys
@@ -66,6 +66,15 @@ OURS: Recipes = {
     "queue": lambda client: passed_on(LockingQueue(client, "/queue")),
     "counter": lambda client: raised(Counter(client, "/counter")),
 }
+
+
+def written(client: Client) -> Step:
+    """One write to a znode of one's own."""
+    path = client.create("/own-", b"", sequence=True)
+    return lambda: client.set(path, b"1")
+
+
+FLOORS: Recipes = {"counter": written}
 KAZOOS: Recipes = {
     "lock": lambda client: handed_over(client.Lock("/lock")),
     "queue": lambda client: passed_on(client.LockingQueue("/queue")),
@@ -130,6 +139,8 @@ def run(book: Book, scale: float) -> None:
                     "fastzk": [OURS[recipe](client) for client in ours[:contenders]],
                     "kazoo": [KAZOOS[recipe](client) for client in kazoos[:contenders]],
                 }
+                if recipe in FLOORS:
+                    systems["floor"] = [FLOORS[recipe](client) for client in ours[:contenders]]
                 about = {"recipe": recipe, "contenders": contenders, "nodes": NODES}
                 for turn in range(1, pace.turns + 1):
                     for name, steps in systems.items():

@@ -31,7 +31,7 @@ def taken(path: Path) -> list[Figure]:
     found = list(figures(path))
     for figure in found:
         assert figure.value > 0, figure
-        assert figure.unit == {"per_second": "1/s", "p50_us": "us", "p99_us": "us"}[figure.measure]
+        assert figure.unit == {"per_second": "1/s", "p50_us": "us", "p99_us": "us", "p999_us": "us"}[figure.measure]
         assert figure.conditions["value_bytes"] == 100
     return found
 
@@ -56,7 +56,9 @@ def test_systems_take_turns_and_are_noted_alike(tmp_path: Path) -> None:
     # The mix has no latency of its own: reads and writes are not one kind.
     measured = {(figure.conditions["op"], figure.measure) for figure in found}
     ops = ("getData", "setData", "create")
-    assert measured == {(op, what) for op in ops for what in ("per_second", "p50_us", "p99_us")} | {("90/10", "per_second")}
+    assert measured == {(op, what) for op in ops for what in ("per_second", "p50_us", "p99_us", "p999_us")} | {
+        ("90/10", "per_second")
+    }
 
 
 def test_a_single_connection_goes_round_the_hosts() -> None:
