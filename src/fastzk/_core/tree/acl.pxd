@@ -20,7 +20,10 @@ ctypedef struct caller_t:       # who asks: lent
 cdef int acl_take(jute_t *r, buffer_t *clean, const caller_t *who) noexcept nogil
 # True if the interned ACL permits one of the bits of `perm` to the caller.  For readers and the writer; False when it does
 # not look right.
-cdef bint acl_permits(arena_t *a, ref_t acl, int32_t perm, const caller_t *who) noexcept nogil
+cdef inline bint acl_permits(arena_t *a, ref_t acl, int32_t perm, const caller_t *who) noexcept nogil:
+    return (acl != 0 and acl == a.header.acl_open) or acl_entries_permit(a, acl, perm, who)
+
+cdef bint acl_entries_permit(arena_t *a, ref_t acl, int32_t perm, const caller_t *who) noexcept nogil
 # The same of an ACL vector in plain memory.
 cdef bint acl_vector_permits(const char *vector, uint32_t size, int32_t perm, const caller_t *who) noexcept nogil
 # Appends the vector as it is shown to who may not ADMIN: a digest's hash replaced by `x`.  False when it is no vector (then

@@ -158,12 +158,9 @@ cdef bint digest_is_valid(const char *id, int32_t size) noexcept nogil:
 
 # --- what is permitted ---------------------------------------------------------------------------------------------
 
-cdef bint acl_permits(arena_t *a, ref_t acl, int32_t perm, const caller_t *who) noexcept nogil:
-    cdef const char *vector
+cdef bint acl_entries_permit(arena_t *a, ref_t acl, int32_t perm, const caller_t *who) noexcept nogil:
     cdef uint32_t size = 0
-    if acl != 0 and acl == a.header.acl_open:
-        return True
-    vector = acl_see(a, acl, &size)
+    cdef const char *vector = acl_see(a, acl, &size)
     return vector is not NULL and vector_permits(vector, size, perm, who, past_rules(a))
 
 

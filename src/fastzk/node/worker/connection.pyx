@@ -7,7 +7,7 @@
 from fastzk._core.codes cimport PASSWORD_SIZE, XID_EVENT, XID_MOVE
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_be32, buffer_be64, buffer_begin, buffer_clear, buffer_consume, buffer_free,
-    buffer_live, buffer_room)
+    buffer_live, buffer_room, store_be32, store_be64)
 from libc.string cimport memcpy, memset
 
 cdef enum:
@@ -65,11 +65,14 @@ cdef void connection_send_on(connection_t *c, const char *address, uint32_t size
 
 
 cdef inline void put_frame(buffer_t *out, int32_t xid, uint64_t zxid, int32_t err, const char *body, size_t size) noexcept nogil:
-    buffer_be32(out, <uint32_t>(REPLY_HEAD + size))
-    buffer_be32(out, <uint32_t>xid)
-    buffer_be64(out, zxid)
-    buffer_be32(out, <uint32_t>err)
-    buffer_append(out, body, size)
+    cdef char *at = buffer_room(out, 4 + REPLY_HEAD + size)
+    out.size += 4 + REPLY_HEAD + size
+    store_be32(at, <uint32_t>(REPLY_HEAD + size))
+    store_be32(at + 4, <uint32_t>xid)
+    store_be64(at + 8, zxid)
+    store_be32(at + 16, <uint32_t>err)
+    if size:
+        memcpy(at + 4 + REPLY_HEAD, body, size)
 
 
 cdef void connection_release(connection_t *c, uint64_t zxid) noexcept nogil:
