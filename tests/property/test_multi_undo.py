@@ -126,6 +126,26 @@ def test_a_multi_that_fails_leaves_no_trace(history: list[Command], parts: list[
     assert story.machine.counts["znodes"] == len(story.model.znodes)
 
 
+def test_data_that_is_set_in_its_block_comes_back_for_a_multi_and_for_a_snapshot() -> None:
+    story = Story()
+    before, after = b"before" * 2000, b"after!" * 2000  # pages that hold nothing else
+    story.do(create_of(b"/same", before))
+    setting = create_of(b"/same", after)._replace(op=SET_DATA)
+    used = story.arena.used
+    session = story.model.sessions[SESSION_IDS[0]]
+    body = multi_part(setting, story.model) + IMPOSSIBLE + END
+    story.apply(make_entry(MULTI, body, SESSION_IDS[0], session.attach_zxid, session.last_serial + 1, NODE_ID, 1))
+    assert before in story.region
+    story.arena.pin()
+    story.do(setting)
+    assert before in story.arena.pinned_pages(0, -(-used // 4096))
+    story.arena.unpin()
+    assert after in story.region
+    assert before not in story.region
+    assert story.arena.used == used
+    assert story.machine.digest == digest(story.arena)
+
+
 def test_undoing_reaches_the_index_and_long_lists() -> None:
     """A thousand creates and deletes in one multi: the index splits, a child list grows and moves, blocks change owners."""
     story = Story()

@@ -54,6 +54,7 @@ from fastzk._core.tree.namespace cimport (
     tree_set_data,
     tree_stat,
 )
+from fastzk._core.tree.znode cimport path_hash
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
@@ -229,7 +230,7 @@ cdef class Writer:
         FZ_ASSERT(err == 0)
 
     cdef void set_data(self, const char *path, uint32_t size, const char *data, uint32_t data_size) noexcept nogil:
-        cdef int err = tree_set_data(self.a, tree_find(self.a, path, size), data, data_size, self.zxid,
+        cdef int err = tree_set_data(self.a, tree_find(self.a, path, size), path_hash(path, size), data, data_size, self.zxid,
                                      <long long>(self.zxid * 3 + 1))
         FZ_ASSERT(err == 0)
 

@@ -55,7 +55,7 @@ from fastzk._core.tree.namespace cimport (
     tree_stat,
     tree_weigh_below,
 )
-from fastzk._core.tree.znode cimport ZNODE_HEAD
+from fastzk._core.tree.znode cimport ZNODE_HEAD, path_hash
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
@@ -162,7 +162,7 @@ def set_data(Arena arena, bytes path, data, int32_t version, uint64_t zxid, uint
     if version != -1 and version != tree_see(a, ref).version:
         return -103
     arena_write_begin(a)
-    err = tree_set_data(a, ref, content, size, zxid, time_ms)
+    err = tree_set_data(a, ref, path_hash(path, <uint32_t>len(path)), content, size, zxid, time_ms)
     arena_write_end(a, zxid, 0, time_ms)
     return err
 

@@ -28,12 +28,12 @@ cdef inline int64_t bytes_of(uint32_t data_size) noexcept nogil:
     return 0 if data_size == NULL_DATA else data_size
 
 
-cdef int change_create(arena_t *a, outbox_t *out, const moment_t *now, ref_t parent, const scratch_t *scratch, const char *data,
-                       uint32_t data_size, ref_t acl, uint64_t owner, buffer_t *stat) noexcept nogil:
+cdef int change_create(arena_t *a, outbox_t *out, const moment_t *now, ref_t parent, uint64_t hash, const scratch_t *scratch,
+                       const char *data, uint32_t data_size, ref_t acl, uint64_t owner, buffer_t *stat) noexcept nogil:
     cdef const znode_t *znode
     cdef ref_t ref = 0
-    cdef int err = tree_create_hashed(a, parent, scratch.parent_hash, scratch.made, scratch.made_size, scratch.made_hash, data,
-                                      data_size, acl, owner, now.zxid, now.time_ms, &ref)
+    cdef int err = tree_create_hashed(a, parent, hash, scratch.made, scratch.made_size, scratch.made_hash, data, data_size,
+                                      acl, owner, now.zxid, now.time_ms, &ref)
     if err:
         return err
     znode = <const znode_t *>arena_own(a, ref)
@@ -45,11 +45,11 @@ cdef int change_create(arena_t *a, outbox_t *out, const moment_t *now, ref_t par
     return 0
 
 
-cdef int change_data(arena_t *a, outbox_t *out, const moment_t *now, ref_t ref, const char *data, uint32_t data_size,
-                     buffer_t *stat) noexcept nogil:
+cdef int change_data(arena_t *a, outbox_t *out, const moment_t *now, ref_t ref, uint64_t hash, const char *data,
+                     uint32_t data_size, buffer_t *stat) noexcept nogil:
     cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
     cdef int64_t before = bytes_of(znode.data_size)
-    cdef int err = tree_set_data(a, ref, data, data_size, now.zxid, now.time_ms)
+    cdef int err = tree_set_data(a, ref, hash, data, data_size, now.zxid, now.time_ms)
     if err:
         return err
     if stat is not NULL:

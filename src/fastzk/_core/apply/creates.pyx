@@ -107,8 +107,8 @@ cdef int create_judge(arena_t *a, operation_t *o, scratch_t *scratch, const call
         return ERR_BAD_ARGUMENTS
     if o.acl_err:
         return o.acl_err
-    scratch.parent_hash = path_hash(o.path, <uint32_t>slash if slash else 1)
-    o.ref = tree_find_hashed(a, o.path, <uint32_t>slash, scratch.parent_hash) if slash else a.header.root
+    o.hash = path_hash(o.path, <uint32_t>slash if slash else 1)
+    o.ref = tree_find_hashed(a, o.path, <uint32_t>slash, o.hash) if slash else a.header.root
     if o.ref == 0:
         return ERR_NO_NODE
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, PERM_CREATE, who):
@@ -146,7 +146,7 @@ cdef int create_perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t *sc
     if reply is not NULL:
         buffer_be32(reply, scratch.made_size)
         buffer_append(reply, scratch.made, scratch.made_size)
-    err = change_create(a, out, now, o.ref, scratch, o.data, o.data_size, acl, owner_of(o, session_id),
+    err = change_create(a, out, now, o.ref, o.hash, scratch, o.data, o.data_size, acl, owner_of(o, session_id),
                         NULL if o.op == OPCODE_CREATE else reply)
     if err:
         acl_release(a, acl)

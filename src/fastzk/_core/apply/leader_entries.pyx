@@ -23,6 +23,7 @@ from fastzk._core.memory.layout cimport FZ_ASSERT, arena_header_t, znode_t
 from fastzk._core.apply.late_entries cimport past_age_ms, past_begin_rules, past_rules, past_step
 from fastzk._core.apply.operation cimport ENTRY_IGNORED
 from fastzk._core.tree.namespace cimport tree_find
+from fastzk._core.tree.znode cimport path_hash
 from libc.stdint cimport int32_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy
 
@@ -40,7 +41,7 @@ cdef int config_apply(arena_t *a, outbox_t *out, const entry_t *entry, const mom
     arena_write_begin(a)
     if not is_data(a, znode, entry.body, entry.body_size):
         arena_use_reserve(a)
-        err = change_data(a, out, now, ref, entry.body, entry.body_size, NULL)
+        err = change_data(a, out, now, ref, path_hash(znode.path, znode.path_size), entry.body, entry.body_size, NULL)
     arena_write_end(a, now.zxid, now.index, now.time_ms)
     return err
 

@@ -37,6 +37,7 @@ ctypedef struct operation_t:
     int64_t ttl                 # of a create; -1 when none was given
     int acl_err                 # what acl_take said of the vector, which is in scratch.acl
     ref_t ref                   # found by judge: the znode; of a create its parent
+    uint64_t hash               # path_hash() of what it was found by; not of a delete
 
 
 ctypedef struct scratch_t:
@@ -44,8 +45,7 @@ ctypedef struct scratch_t:
     buffer_t body               # of the reply
     const char *large           # the data, in the arena already, of a write whose bytes are without it; else NULL
     uint64_t soft_breaches      # writes that went beyond a quota that only warns
-    uint64_t parent_hash        # of a create: path_hash() of the path above, and of the one that it makes
-    uint64_t made_hash
+    uint64_t made_hash          # path_hash() of `made`
     uint32_t made_size
     char made[MADE_SIZE_MAX]    # the path that a create makes
 

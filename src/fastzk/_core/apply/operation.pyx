@@ -41,7 +41,8 @@ from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
 from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.memory.capacity cimport room_is_left
-from fastzk._core.tree.namespace cimport tree_find, tree_judge_delete, tree_set_acl, tree_stat
+from fastzk._core.tree.namespace cimport tree_find, tree_find_hashed, tree_judge_delete, tree_set_acl, tree_stat
+from fastzk._core.tree.znode cimport path_hash
 from libc.string cimport memcmp
 
 
@@ -82,7 +83,7 @@ cdef int perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t *scratch, 
     if create_is(o.op):
         return create_perform(a, out, o, scratch, now, session_id, reply)
     if o.op == OPCODE_SET_DATA:
-        return change_data(a, out, now, o.ref, o.data, o.data_size, reply)
+        return change_data(a, out, now, o.ref, o.hash, o.data, o.data_size, reply)
     if o.op == OPCODE_DELETE:
         arena_use_reserve(a)                        # a full arena must be let go of
         change_delete(a, out, now, o.ref)
@@ -172,9 +173,12 @@ cdef int judge_check(arena_t *a, operation_t *o, const caller_t *who) noexcept n
 
 cdef inline int find_permitted(arena_t *a, operation_t *o, int32_t perm, const caller_t *who) noexcept nogil:
     """Finds the znode of a path, if the path is one and the caller may; else gives BadArguments, NoNode or NoAuth."""
-    o.ref = tree_find(a, o.path, <uint32_t>o.path_size) if o.path is not NULL else 0
+    if o.path is NULL:
+        return ERR_BAD_ARGUMENTS
+    o.hash = path_hash(o.path, <uint32_t>o.path_size)
+    o.ref = tree_find_hashed(a, o.path, <uint32_t>o.path_size, o.hash)
     if o.ref == 0:                                  # what is in the tree has a path that is valid
-        return ERR_NO_NODE if o.path is not NULL and path_is_valid(o.path, o.path_size, False) else ERR_BAD_ARGUMENTS
+        return ERR_NO_NODE if path_is_valid(o.path, o.path_size, False) else ERR_BAD_ARGUMENTS
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, perm, who):
         return ERR_NO_AUTH
     return ERR_OK if perm == PERM_READ or quota_may_change(a, o.path, <uint32_t>o.path_size, who) else ERR_NO_AUTH

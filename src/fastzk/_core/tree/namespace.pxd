@@ -45,8 +45,10 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
                             int64_t time_ms, ref_t *ref) noexcept nogil
 # Deletes a znode that tree_judge_delete let pass.
 cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil
-# Errors: SystemError when the arena is full; BadArguments for data above the limit.  data_size may be NULL_DATA.
-cdef int tree_set_data(arena_t *a, ref_t ref, const char *data, uint32_t data_size, uint64_t zxid, int64_t time_ms) noexcept nogil
+# Errors: SystemError when the arena is full; BadArguments for data above the limit.  data_size may be NULL_DATA.  `hash` is
+# path_hash() of the znode's path.
+cdef int tree_set_data(arena_t *a, ref_t ref, uint64_t hash, const char *data, uint32_t data_size, uint64_t zxid,
+                       int64_t time_ms) noexcept nogil
 # The same without a trace in the Stat (but the size): ZooKeeper's way with a quota's statistics.
 cdef int tree_overwrite_data(arena_t *a, ref_t ref, const char *data, uint32_t data_size) noexcept nogil
 # Gives a znode another ACL and a higher aversion; takes over the caller's reference.

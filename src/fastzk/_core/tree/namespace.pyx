@@ -54,7 +54,6 @@ from fastzk._core.memory.layout cimport (
     NULL_DATA,
     acl_t,
     arena_header_t,
-    buffer_append,
     buffer_be32,
     buffer_room,
     buffer_t,
@@ -310,18 +309,22 @@ cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
     digest_check(a, zxid)
 
 
-cdef int tree_set_data(arena_t *a, ref_t ref, const char *data, uint32_t data_size, uint64_t zxid, int64_t time_ms) noexcept nogil:
+cdef int tree_set_data(arena_t *a, ref_t ref, uint64_t hash, const char *data, uint32_t data_size, uint64_t zxid,
+                       int64_t time_ms) noexcept nogil:
     cdef znode_t *znode
-    cdef uint64_t hash
     cdef ref_t data_ref = 0
+    # Data of the same size keeps its block.  Large data does not: readers copy it while writes go on.
+    cdef bint keeps_block = 0 < data_size <= ONE_BLOCK_MAX and data_size == (<const znode_t *>arena_own(a, ref)).data_size
     if data_size != NULL_DATA and data_size > DATA_SIZE_MAX:
         return ERR_BAD_ARGUMENTS
-    if not data_store(a, data, data_size, &data_ref):
+    if not keeps_block and not data_store(a, data, data_size, &data_ref):
         return ERR_SYSTEM
     znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD)
-    hash = path_hash(znode.path, znode.path_size)
     digest_take(a, znode, hash, True)
-    replace_data(a, znode, data_ref, data_size)
+    if keeps_block:
+        memcpy(arena_change(a, znode.data, data_size), data, data_size)
+    else:
+        replace_data(a, znode, data_ref, data_size)
     znode.version = next_int(znode.version)
     znode.mzxid = zxid
     znode.mtime.ms = time_ms
@@ -490,6 +493,7 @@ cdef void tree_stat(const znode_t *znode, buffer_t *out) noexcept nogil:
 cdef int tree_data(arena_t *a, const znode_t *znode, buffer_t *out) noexcept nogil:
     cdef uint32_t size = peek32(&znode.data_size)
     cdef const char *data
+    cdef char *at
     if size == 0 or size == NULL_DATA:
         buffer_be32(out, size)                   # NULL_DATA is jute's -1
         return 0
@@ -501,8 +505,10 @@ cdef int tree_data(arena_t *a, const znode_t *znode, buffer_t *out) noexcept nog
     data = <const char *>arena_see(a, peek32(&znode.data), size)
     if data == NULL:
         return -1
-    buffer_be32(out, size)
-    buffer_append(out, data, size)
+    at = buffer_room(out, 4 + size)
+    out.size += 4 + size
+    store_be32(at, size)
+    memcpy(at + 4, data, size)
     return 0
 
 
