@@ -6,7 +6,7 @@ import signal
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random
 from types import FrameType
@@ -207,7 +207,26 @@ def test_an_event_is_told_before_what_has_changed_is_seen(client: Client, engine
             write.get()
 
 
-def test_one_call_after_the_other_wakes_no_thread_of_the_clients(client: Client) -> None:
+def two_reads(client: Client) -> None:
+    client.get("/a")
+    client.exists("/a")
+
+
+def two_creates(client: Client) -> None:
+    assert client.create("/a/", sequence=True).startswith("/a/0")
+    path, stat = client.create("/a/", b"1", sequence=True, include_data=True)
+    assert path.startswith("/a/0")
+    assert stat.dataLength == 1
+
+
+def a_read_behind_a_write(client: Client) -> None:
+    """As who lines up for a lock."""
+    written = client.set_async("/a", b"1")
+    assert client.get_async("/a").get()[1] == written.get()
+
+
+@pytest.mark.parametrize("calls", [two_reads, two_creates, a_read_behind_a_write])
+def test_few_calls_at_a_time_wake_no_thread_of_the_clients(client: Client, calls: Callable[[Client], None]) -> None:
     client.create("/a", b"0")
     ids = {thread.native_id for thread in threading.enumerate() if thread.name.startswith("fastzk")}
 
@@ -216,11 +235,10 @@ def test_one_call_after_the_other_wakes_no_thread_of_the_clients(client: Client)
         return sum(int(text.partition("\nvoluntary_ctxt_switches:")[2].split()[0]) for text in texts)
 
     def woken() -> int:
-        """By 100 calls.  get_async() is none of them: an answer that comes before get() waits for it is the own thread's."""
+        """By 100 calls."""
         before = switches()
         for _ in range(50):
-            client.get("/a")
-            client.exists("/a")
+            calls(client)
         return switches() - before
 
     # A caller that others keep from running before it waits leaves its answer to the own thread, too: the best of many counts.

@@ -1,6 +1,6 @@
 """How threads of callers send and receive themselves, and the client's own thread only when none of them does.
 
-    ask()         nothing is unanswered: the call leaves at once, from the caller's thread.  Else it waits for the next
+    ask()         few are unanswered: the call leaves at once, from the caller's thread.  Else it waits for the next
                   message, sent by whoever comes first: a caller with BATCH of them, one that waits, the own thread
     wait_for()    the caller becomes the receiver: takes what comes in, for all, until its own result is there
     the rest      connecting, pings, events, watches, faults, functions of users: the own thread's (driver.py)

@@ -51,6 +51,7 @@ cdef enum:
     PIECE_BYTES = 256 << 10     # of a frame in several messages; shorter ones come in one
     WAIT_MS_MAX = 1000000   # at a time
     BATCH = 64          # calls that leave in one message without anybody waiting: fewer cost more messages, more cost time
+    FEW = 3             # while fewer are unanswered a call leaves at once: a message costs less than waking the own thread
 
 MONITOR = TAG_MONITOR
 FORKED = "a client belongs to the process that made it; make a new one after fork"
@@ -164,11 +165,11 @@ cdef class CallerIo(Waiting):
             self.unanswered += count
             # One that has become too large since ask() looked is the Session's to refuse.
             if self.is_open and not self.incoming and not self.rest and not self.flow.is_too_large(call.body):
-                is_first = not self.flow.pending and self.unsent is None
+                is_early = len(self.flow.pending) < FEW and self.unsent is None
                 if before is not None:
                     self.flow.queue.append(before)
                 self.flow.queue.append(call)
-                if is_first or len(self.flow.queue) >= BATCH:
+                if is_early or len(self.flow.queue) >= BATCH:
                     self.push()
                     self.tell_receiver()
                 else:

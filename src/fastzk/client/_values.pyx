@@ -255,6 +255,21 @@ def true_of(reply, error):
     return True
 
 
+def made_below(str chroot not None, bint with_stat):
+    """What gives the path that a create has made, as the user of this chroot ("": none) calls it; alone, or with its Stat."""
+
+    def made(reply, error):
+        if error is not None:
+            if isinstance(error, _NoNodeError):
+                error.add_note("It is the parent that is missing: makepath=True makes it.")
+            raise error
+        path, stat = (reply, None) if isinstance(reply, str) else reply
+        path = path.removeprefix(chroot) or "/"
+        return (path, stat) if with_stat else path
+
+    return made
+
+
 def children_of(reply, error):
     """The names as a list."""
     if error is not None:

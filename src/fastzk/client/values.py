@@ -19,6 +19,7 @@ from fastzk.client._values import create_body as create_body
 from fastzk.client._values import data_and_stat as data_and_stat
 from fastzk.client._values import encode_request as encode_request
 from fastzk.client._values import is_plain as is_plain
+from fastzk.client._values import made_below as made_below
 from fastzk.client._values import multi_body as multi_body
 from fastzk.client._values import none_if_missing as none_if_missing
 from fastzk.client._values import path_data_version as path_data_version

@@ -141,13 +141,7 @@ class Writes(Caller):
         request = values.create_request(full, value, entries, ephemeral, sequence, container, ttl, include_data)
 
         def attempt() -> AsyncResult[Any]:
-            return self._call(request, path, finish)
-
-        def finish(reply: Any, error: FastzkError | None) -> Any:
-            if isinstance(error, NoNodeError):
-                error.add_note("It is the parent that is missing: makepath=True makes it.")
-            made, stat = (values.value_of(reply, error), None) if error or isinstance(reply, str) else reply
-            return (self._short(made), stat) if include_data else self._short(made)
+            return self._call(request, path, values.made_below(self.chroot, include_data))
 
         first = attempt()
         if not makepath:
