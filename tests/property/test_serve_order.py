@@ -291,3 +291,37 @@ class ServeMachine(RuleBasedStateMachine):
 
 TestServe = ServeMachine.TestCase
 TestServe.settings = settings(max_examples=150, stateful_step_count=50, deadline=None)
+
+
+def expiring() -> ServeMachine:
+    """One whose first client's session is about to be expired."""
+    story = ServeMachine()
+    story.begin(are_local=False)
+    client = story.clients[0]
+    (attach_zxid,) = (attach for session_id, attach, _ in story.node.machine.sessions() if session_id == client.session_id)
+    story.node.propose(make_entry(CLOSE, session_id=client.session_id, attach_zxid=attach_zxid))
+    return story
+
+
+def test_a_close_is_not_answered_before_a_sync_that_an_expiry_has_taken_with_it() -> None:
+    story = expiring()
+    client = story.clients[0]
+    story.ask(0, [("sync", b"/", 0)], 1000)
+    story.say_goodbye(0, CLOSE)
+    story.let_through()
+    story.teardown()
+    assert client.is_over
+
+
+def test_a_close_is_not_answered_by_an_expiry_that_is_older_than_a_read_before_it() -> None:
+    """The worker once ended of it."""
+    story = expiring()
+    client = story.clients[0]
+    story.ask(1, [("create", b"/c", 0)], 1000)
+    story.collect(0)
+    story.node.apply()
+    story.ask(0, [("read", b"/c", GET_DATA)], 1000)
+    story.say_goodbye(0, CLOSE)
+    story.let_through()
+    story.teardown()
+    assert client.is_over

@@ -231,9 +231,12 @@ cdef class Server(Requests):
             slot = following
 
     cdef void take_closed(self, connection_t *c, int32_t slot, const item_t *item) noexcept nogil:
+        """Answers a close, if it is the next (Z5): an expiry that came first leaves reads unanswered, or answered as of later."""
+        connection_release(c, item.zxid)
+        if buffer_live(&c.handed) or buffer_live(&c.held):
+            return
         c.answered_serial += 1
         self.outstanding -= 1
-        connection_release(c, item.zxid)
         self.put_answer(c, slot, item.zxid, c.last_xid, item.zxid, ERR_OK, NULL, 0)
 
     cdef void take_read(self, const item_t *item, const char *body) noexcept nogil:
