@@ -98,7 +98,7 @@ def test_a_log_that_was_hardly_used_has_nothing_ahead(tmp_path: Path) -> None:
 
 
 FULL = """
-import os, sys
+import contextlib, os, sys
 from pathlib import Path
 from random import Random
 sys.path.insert(0, sys.argv[2])
@@ -111,9 +111,15 @@ writer = LogWriter(log, segment_bytes_max=SEGMENT)
 before, random, end = unnamed(), Random(3), End()
 append(writer, random, end, 4 * SEGMENT)
 wait_for(lambda: unnamed() - before >= 2, SECONDS, "files of zeros")
-found = os.statvfs(room)
-with open(room / "other", "wb") as other:       # somebody else takes all that is left
-    os.posix_fallocate(other.fileno(), 0, found.f_bavail * found.f_frsize)
+
+def take_all(other):                            # it fails when the log has made more zeros since the look
+    found = os.statvfs(room)
+    with contextlib.suppress(OSError):
+        os.posix_fallocate(other.fileno(), 0, found.f_bavail * found.f_frsize)
+        return True
+
+with open(room / "other", "wb") as other:
+    wait_for(lambda: take_all(other), SECONDS, "somebody else to take all that is left")
 wait_for(lambda: unnamed() == before, SECONDS, "the files to be given back")
 append(writer, random, end, SEGMENT // 2)
 assert not writer.lacks_room
