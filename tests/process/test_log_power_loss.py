@@ -56,19 +56,21 @@ from support.blocks import random_ranges
 
 log, random, end = SegmentLog.open(RealDisk(), sys.argv[1]), Random(1), End()
 writer = LogWriter(log)
-while log.end.last_index < 2000:
-    writer.append(random_ranges(random, end, 5, body_max=50_000))
-    while writer.in_flight_count:
-        select.select([writer.fd], [], [])
-        writer.take_done()
+writer.append(random_ranges(random, end, 1))    # too little for zeros to be made ready
+while writer.in_flight_count:
+    select.select([writer.fd], [], [])
+    writer.take_done()
 control = os.open(os.environ["FASTZK_LOSSY_CONTROL"], os.O_WRONLY)
-os.pwrite(control, struct.pack("q", 1), 16)     # sync_countdown: the next one fails
+os.pwrite(control, struct.pack("q", 2), 16)     # sync_countdown: that of the next batch is done, that of the zeros behind it fails
+writer.append(random_ranges(random, end, 20, body_max=50_000))
+written = writer.queued_end.last_index
 while writer.error is None:
     select.select([], [], [], 0.01)
 writer.append(random_ranges(random, end, 1))
 try:
     writer.take_done()
 except LogFailed as failed:
+    assert log.end.last_index == written
     print(log.end.last_index, failed)
 """
 
