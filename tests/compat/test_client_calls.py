@@ -108,6 +108,16 @@ def test_of_a_transaction_that_fails_nothing_is_done(client: Client) -> None:
     assert client.get_children("/") == ["a"]
 
 
+def test_a_checked_transaction_raises_though_nobody_has_waited_for_it(client: Client) -> None:
+    transaction = client.transaction(check=True)
+    transaction.create("/b")
+    transaction.delete("/none")
+    committed = transaction.commit_async()
+    with pytest.raises(NoNodeError, match="/none"):
+        committed.get()
+    assert not committed.successful()
+
+
 def test_a_transaction_is_not_sent_when_its_block_fails(client: Client) -> None:
     with pytest.raises(RuntimeError), client.transaction() as transaction:  # noqa: PT012
         transaction.create("/a")

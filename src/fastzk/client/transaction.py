@@ -41,7 +41,7 @@ class Operations:
         is_checked: bool = False,
     ) -> None:
         self.client = client
-        # Every commit() raises what has failed.
+        # Every commit, the one that nobody waits for too, raises what has failed.
         self._is_checked = is_checked
         self._request = request
         self._linearizable = linearizable
@@ -59,7 +59,7 @@ class Operations:
 
     def _judged(self, results: list[Any], check: bool) -> list[Any]:
         """The results of a commit(), which raises what has failed if that was asked for."""
-        fault = fault_of(results) if check or self._is_checked else None
+        fault = fault_of(results) if check else None
         if fault is not None:
             raise fault
         return results
@@ -78,10 +78,11 @@ class Operations:
         results = values.value_of(reply, error)
         if len(results) != len(self.operations):
             raise MarshallingError(f"{len(results)} results of {len(self.operations)} operations")
-        return [
+        taken = [
             error_for(err, path) if op == OpCode.ERROR else take(value)
             for (op, err, value), path, take in zip(results, self._paths, self._takes, strict=True)
         ]
+        return self._judged(taken, self._is_checked)
 
 
 class _Committed(Operations):
