@@ -75,6 +75,8 @@ def test_a_node_of_three_gives_every_connection_a_session(disk: Path) -> None:
 
 def test_the_other_port_is_told_from_the_right_one(node: Ensemble, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([node.native_hosts, *BRIEF]) == 2
-    assert "speaks fastzk's native protocol; the ZooKeeper port is another one" in capsys.readouterr().err
+    said = capsys.readouterr().err
+    assert f"{node.native_hosts}: it speaks fastzk's native protocol; the ZooKeeper port is another one" in said
+    assert "--protocol" in said
     assert main([node.zk_hosts, *BRIEF, "--protocol", "native"]) == 2
     assert "speaks ZooKeeper's protocol; the native port is another one" in capsys.readouterr().err

@@ -143,7 +143,14 @@ def await_session(stream: socket.socket, address: Address, number: int, tunnels:
 def explained(address: Address, tunnels: "Tunnels | None", *, is_native: bool) -> str:
     """Why there is no connection, if that can be found out."""
     fault = tunnels.fault if tunnels is not None else ""
-    return fault or advice([Host(*address)], is_native=is_native, is_tls=tunnels is not None)
+    return fault or wrong_port(address, is_native=is_native, is_tls=tunnels is not None)
+
+
+def wrong_port(address: Address, *, is_native: bool, is_tls: bool) -> str:
+    """What is spoken there, if it is known to be something else; the address is told before it."""
+    host = Host(*address)
+    said = advice([host], is_native=is_native, is_tls=is_tls)
+    return said and f"it{said.removeprefix(str(host))}; see --protocol"
 
 
 @contextmanager
@@ -200,9 +207,7 @@ def await_link(link: Link, address: Address, number: int) -> None:
         is_open, over = link.take_news()
     if not is_open or not link.send(GREETING):
         why = over.partition(" ")[2] if over else f"no answer within {CONNECT_S_MAX:g} s"
-        refused(
-            address, number, why if link.is_refused else advice([Host(*address)], is_native=True, is_tls=bool(link.tunnel)) or why
-        )
+        refused(address, number, why if link.is_refused else wrong_port(address, is_native=True, is_tls=bool(link.tunnel)) or why)
 
 
 def await_native_session(link: Link, address: Address, number: int) -> None:

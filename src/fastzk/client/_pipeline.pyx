@@ -111,7 +111,7 @@ cdef class Pipeline:
             return None
         size = PyBytes_GET_SIZE(body) + REQUEST_HEADER_SIZE
         # A server that takes what all do says nothing of it, and one behind ZooKeeper's protocol (zk://) never does.
-        more = " unless it says otherwise, as it does on its native port" if self.request_bytes_max == FRAME_BYTES_MAX else ""
+        more = "; over zk:// a larger one is not learned" if self.request_bytes_max == FRAME_BYTES_MAX else ""
         return _BadArgumentsError(
             f"a request of {size} bytes; the server takes {self.request_bytes_max} (--max-request-bytes){more}")
 
