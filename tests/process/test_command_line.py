@@ -366,17 +366,18 @@ def test_a_command_is_ended_when_somebody_removes_its_lock(node: Ensemble, clien
 
 def test_a_command_is_ended_before_another_one_may_have_its_lock(node: Ensemble, client: Client) -> None:
     """Who holds the lock is cut off for good, so that nobody tells him that his session ends.  His command would rather not end."""
-    stubborn = ["sh", "-c", "trap '' TERM; echo begun; exec sleep 60"]
+    stubborn = ["sh", "-c", "trap '' TERM; echo $$; exec sleep 60"]
     with FrameCutter([node.node(1).native], lambda sender, number: Fate.PASSES) as proxy:
         command = [PROGRAM, "-s", "{}:{}".format(*proxy.address), "--timeout", "4", "lock", "/l", "--", *stubborn]
         holding = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         assert holding.stdout is not None
-        assert holding.stdout.readline() == "begun\n"
+        pid = int(holding.stdout.readline())
     try:
+        wait_for(lambda: not process_name(pid), WAIT_S, "the command to end")
+        assert client.get_children("/l"), "nobody else can have it yet"
         _, told = holding.communicate(timeout=WAIT_S)
     finally:
         holding.kill()
-    assert client.get_children("/l"), "nobody else can have it yet"
     assert holding.returncode == 128 + signal.SIGKILL
     assert "no server has answered for so long" in told
 
