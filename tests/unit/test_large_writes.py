@@ -16,7 +16,7 @@ from fastzk.errors import ErrorCode
 from fastzk.wire.frames import split_message
 from fastzk.wire.records import decode_reply_header
 from support.model import packed
-from support.serving import Node, connected, framed, heard, make_create, make_set, move
+from support.serving import Node, connect_request, connected, framed, heard, make_create, make_set, move, opened
 
 PATHS = (b"/", b"/a", b"/b")
 ENTRY, PART = 416, 25
@@ -112,8 +112,20 @@ def test_who_sends_for_long_hears_that_the_server_is_there(node: Node) -> None:
     for number, pings in enumerate((0, 0, 0, 0, 1, 1, 1)):  # a second each, of a timeout of ten
         client.send(request[number * 60_000 : (number + 1) * 60_000])
         client.server.sweep_at(node.now_ms + number * 1000)
-        heard = [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)]
-        assert heard == [Xid.PING] * pings
+        xids = [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)]
+        assert xids == [Xid.PING] * pings
+
+
+def test_a_sweep_that_comes_a_moment_early_does_not_leave_him_waiting_for_the_next(node: Node) -> None:
+    """With a timeout of four seconds he would give up before that."""
+    client = opened(node)
+    client.send(connect_request(timeout_ms=4000))
+    move(node)
+    heard(client)
+    client.send(framed(struct.pack(">ii", 1, OpCode.SET_DATA) + make_set(b"/", bytes(2_500_000)))[:100_000])
+    for passed_ms in (1000, 1990):
+        client.server.sweep_at(node.now_ms + passed_ms)
+    assert [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)] == [Xid.PING]
 
 
 def part(data: bytes) -> tuple[int, bytes]:

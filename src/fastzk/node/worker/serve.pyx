@@ -39,6 +39,7 @@ cdef enum:
     # Limits, and why.
     NEW_MS_MAX = 10_000         # a connection that says nothing useful costs a descriptor
     LARGE_MIN = 64 << 10        # bytes of a request that is not whole yet, or not passed on
+    EARLY_MS = 200              # sweeps are a second apart, or a little less where the one before was late
     CLOSING_MS_MAX = 10_000     # a client that takes nothing of what it was sent last
 
 
@@ -84,7 +85,7 @@ cdef class Server(Requests):
         Before that there is to be none: some clients take for a fault what they have not asked for."""
         if c.silent_ms == 0 or c.silent_replied != c.replied:
             c.silent_ms, c.silent_replied = self.now_ms, c.replied
-        elif self.now_ms - c.silent_ms >= c.timeout_ms // 4:
+        elif self.now_ms - c.silent_ms + EARLY_MS >= c.timeout_ms // 4:
             self.answer_now(c, slot, XID_PING, 0)
 
     cdef bint awaits_changes(self) noexcept nogil:
