@@ -33,6 +33,7 @@ MESSAGES: list[EnsembleMessage] = [
     Vote(2, 3, 10, 2, False, True),
     TimeoutNow(2, 3),
     VoteReply(2, 3, True, False),
+    VoteReply(2, 3, True, False, asker=2**64 - 1),
     Append(2, 3, 6, 2, (batch(7, 1), batch(10, 4)), 6, 55),
     Append(2, 3, 6, 3, (), 6, 56),
     AppendReply(2, 3, False, 12, 0, 0, 55),
@@ -61,6 +62,17 @@ def test_round_trip(message: EnsembleMessage) -> None:
     assert decode(encode(message), 2) == message
 
 
+@pytest.mark.parametrize(("asker_knows", "size", "named"), [(True, 19, 77), (False, 11, 0)])
+def test_the_answer_to_a_vote_names_its_asker_if_that_can_read_it(asker_knows: bool, size: int, named: int) -> None:
+    vote = decode(encode(Vote(2, 3, 10, 2, False)), 2, 77, knows_askers=asker_knows)
+    parts = encode(VoteReply(1, 3, True, False, asker=vote.directory))
+    assert (len(parts[0]), decode(parts, 1, 11, knows_askers=True).asker) == (size, named)
+
+
+def test_a_voter_of_an_earlier_version_names_nobody() -> None:
+    assert decode([bytes([2, 0, 1, 3, 0, 0, 0, 0, 0, 0, 0])], 1, 11) == VoteReply(1, 3, True, False, 11, asker=None)
+
+
 def test_numbers_that_no_node_reaches_are_refused() -> None:
     head = encode(AppendReply(2, 3, False, 12, 0, 0, 55))[0]
     with pytest.raises(WireError):
@@ -79,6 +91,8 @@ def test_truncated_messages_are_refused(message: EnsembleMessage) -> None:
                 assert decode(cut, 2) == replace(message, client_address=part[:size].decode()), "an address is text of any length"
             elif (isinstance(message, Present) and number == 2) or (isinstance(message, Load) and number == 1):
                 assert decode(cut, 2) == replace(message, address=part[:size].decode())
+            elif isinstance(message, VoteReply) and size == 11:
+                assert decode(cut, 2, knows_askers=True) == replace(message, asker=0), "which no directory counts"
             elif isinstance(message, Piece) and number == 1:
                 assert decode(cut, 2) == Piece(5, 6, part[:size]), "a piece is bytes of any length; the snapshot knows better"
             else:

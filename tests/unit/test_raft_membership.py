@@ -177,7 +177,7 @@ def test_a_node_follows_and_votes_by_epoch_and_log_whatever_its_membership_says(
     peer.step(Vote(8, 1, 0, 0, False))
     ready = peer.ready()
     assert ready is not None
-    assert ready.messages == ((8, VoteReply(7, 1, True, False)),)
+    assert ready.messages == ((8, VoteReply(7, 1, True, False, asker=0)),)
     peer.step(Append(8, 1, 0, 0, (Range(1, 1, 1, 1 << 32, b"", Membership((7, 8))),), 0, 1))
     assert (peer.leader_id, peer.membership) == (8, Membership((7, 8)))
     assert peer.may_campaign
@@ -314,7 +314,7 @@ def test_a_node_that_became_sound_votes_in_later_epochs_only() -> None:
     ready = peer.ready()
     assert ready is not None
     votes = [message for _, message in ready.messages if isinstance(message, VoteReply) and not message.is_pre]
-    assert votes == [VoteReply(3, 1, False, False), VoteReply(3, 2, True, False)]
+    assert votes == [VoteReply(3, 1, False, False, asker=0), VoteReply(3, 2, True, False, asker=0)]
 
 
 def test_a_leader_that_hears_no_sound_quorum_steps_down() -> None:
@@ -349,6 +349,27 @@ def test_what_another_directory_says_in_a_voters_name_does_not_count() -> None:
     assert (peer.committed_index, peer.counted()) == (0, {})
     peer.step(AppendReply(3, 1, False, 1, 0, 0, 1, directory=33))
     assert peer.committed_index == 1
+
+
+def test_a_vote_counts_only_for_the_directory_that_has_asked() -> None:
+    """A voter hears the new directory of a number, and its answer goes to the address of the old one, which asks, too."""
+    membership = Membership((1, 2, 3), directories=((1, 11), (3, 33)))
+    old, new = (Peer(1, membership, log=RangeDisk(), epoch=0, vote=None, random=Random(1), directory=11) for _ in range(2))
+    for peer in old, new:
+        while peer.role is not Role.PRE_CANDIDATE:
+            peer.tick()
+        peer.step(VoteReply(3, 1, True, True, 33, asker=11))
+    for asker in (12, 0):  # 0: of an earlier version
+        old.step(VoteReply(3, 1, True, False, 33, asker=asker))
+    new.step(VoteReply(3, 1, True, False, 33, asker=11))
+    assert (old.role, new.role) == (Role.CANDIDATE, Role.LEADER)
+
+
+@pytest.mark.parametrize("is_pre", [True, False])
+def test_a_voter_says_whom_it_answers(is_pre: bool) -> None:
+    voter = Peer(3, Membership((1, 2, 3)), log=RangeDisk(), epoch=0, vote=None, random=Random(1), directory=33)
+    voter.step(Vote(1, 1, 0, 0, is_pre, directory=12))
+    assert voter.ready().messages == ((1, VoteReply(3, 1, True, is_pre, asker=12)),)
 
 
 def led_with_directories() -> Peer:

@@ -241,7 +241,7 @@ def test_a_vote_is_given_once_in_an_epoch_and_repeated_to_whom_it_was_given() ->
     peer = new_peer()
     for sender, is_granted in ((2, True), (3, False), (2, True)):
         peer.step(Vote(sender, 1, 0, 0, False))
-        assert messages(peer) == [(sender, VoteReply(1, 1, is_granted, False))]
+        assert messages(peer) == [(sender, VoteReply(1, 1, is_granted, False, asker=0))]
 
 
 def test_a_vote_survives_a_restart() -> None:
@@ -249,7 +249,7 @@ def test_a_vote_survives_a_restart() -> None:
     disk.hard_state = (4, 2)
     peer = new_peer(disk=disk)
     peer.step(Vote(3, 4, 9, 3, False))
-    assert messages(peer) == [(3, VoteReply(1, 4, False, False))]
+    assert messages(peer) == [(3, VoteReply(1, 4, False, False, asker=0))]
 
 
 @pytest.mark.parametrize(

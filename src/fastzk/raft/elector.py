@@ -114,7 +114,7 @@ class Elector:
             self._on_pre_vote(vote, is_leader_alive)
             return
         if is_leader_alive and not vote.is_transfer:
-            self._outbox.append((vote.sender, VoteReply(self.node_id, self.epoch, False, False)))
+            self._answer(vote, self.epoch, False)
             return
         if vote.epoch > self.epoch:
             self._follow(vote.epoch, None)
@@ -124,7 +124,7 @@ class Elector:
             self.vote = vote.sender
             self._rest()
             self._is_expecting = True
-        self._outbox.append((vote.sender, VoteReply(self.node_id, self.epoch, is_granted, False)))
+        self._answer(vote, self.epoch, is_granted)
 
     def _on_pre_vote(self, vote: Vote, is_leader_alive: bool) -> None:
         if vote.sender == self.leader_id and vote.epoch > self.epoch:
@@ -142,7 +142,10 @@ class Elector:
         # Whom it has just voted for may lead, and not have said so yet.
         is_leader_alive = is_leader_alive or (self._is_expecting and self._silent_ticks < self._courtesy_ticks)
         is_granted = self.is_sound and vote.epoch > self.epoch and not is_leader_alive and self._is_up_to_date(vote)
-        self._outbox.append((vote.sender, VoteReply(self.node_id, vote.epoch if is_granted else self.epoch, is_granted, True)))
+        self._answer(vote, vote.epoch if is_granted else self.epoch, is_granted)
+
+    def _answer(self, vote: Vote, epoch: int, is_granted: bool) -> None:
+        self._outbox.append((vote.sender, VoteReply(self.node_id, epoch, is_granted, vote.is_pre, asker=vote.directory)))
 
     def _is_up_to_date(self, vote: Vote) -> bool:
         """Whether the candidate's log ends no earlier than ours: it then holds all that is committed (Raft 5.4.1).
@@ -170,6 +173,8 @@ class Elector:
                 self._look_for_leader()
             return
         if self.membership.directory(reply.sender) not in (0, reply.directory):
+            return
+        if reply.asker not in (None, self._directory):  # another directory of this number has asked, with another log
             return
         if reply.is_pre:
             is_expected = self.role is Role.PRE_CANDIDATE and (not reply.is_granted or reply.epoch == self.epoch + 1)
@@ -244,7 +249,7 @@ class Elector:
         is_pre = self.role is Role.PRE_CANDIDATE
         epoch = self.epoch + 1 if is_pre else self.epoch
         is_transfer = self._is_transfer and not is_pre
-        return Vote(self.node_id, epoch, self._log.last_index, self._log.last_epoch, is_pre, is_transfer)
+        return Vote(self.node_id, epoch, self._log.last_index, self._log.last_epoch, is_pre, is_transfer, self._directory)
 
     def _lead(self) -> None:
         assert self.vote == self.node_id, f"node {self.node_id} leads epoch {self.epoch} and voted for {self.vote}"

@@ -67,6 +67,8 @@ class Vote:
     is_pre: bool
     # The leader itself wants the sender to lead: asked even of those who hear that leader.
     is_transfer: bool = False
+    # uid of the data directory that asks; the link knows it.  0: an earlier version, which cannot be told whom an answer is for.
+    directory: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +81,8 @@ class VoteReply:
     is_pre: bool
     # uid of the data directory that has said this; the link knows it.
     directory: int = 0
+    # `directory` of the Vote that is answered: what is sent to a number may reach another one.  None: an earlier version answers.
+    asker: int | None = None
 
 
 @dataclass

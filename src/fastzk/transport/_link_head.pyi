@@ -5,6 +5,7 @@ VERSION: int
 class LinkHead:
     magic: int
     version: int
+    knows_askers: bool
     sender: int
     uid: int
     history: int

@@ -7,7 +7,7 @@ from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 cdef packed struct head_t:
     uint16_t magic
     uint8_t version
-    uint8_t spare
+    uint8_t abilities
     uint32_t sender
     uint64_t uid
     uint64_t history
@@ -18,6 +18,7 @@ cdef packed struct head_t:
 cdef enum:
     THE_MAGIC = 0x7a66          # "fz"
     THE_VERSION = 3
+    KNOWS_ASKERS = 1            # of `abilities`: a VOTE_REPLY may say whom it is for (wire/ensemble.py)
 
 HEAD_BYTES = sizeof(head_t)
 MAGIC = THE_MAGIC
@@ -34,6 +35,7 @@ cdef class LinkHead:
             return False
         self.magic, self.version, self.sender = it.magic, it.version, it.sender
         self.uid, self.history, self.incarnation, self.sequence = it.uid, it.history, it.incarnation, it.sequence
+        self.knows_askers = it.abilities & KNOWS_ASKERS
         return it.magic == THE_MAGIC and it.version == THE_VERSION
 
 
@@ -42,6 +44,6 @@ cpdef bytes pack_head(long long sender, unsigned long long uid, unsigned long lo
     """The head of a message."""
     cdef bytes head = PyBytes_FromStringAndSize(NULL, sizeof(head_t))
     cdef head_t *it = <head_t *>PyBytes_AS_STRING(head)
-    it.magic, it.version, it.spare, it.sender = THE_MAGIC, THE_VERSION, 0, <uint32_t>sender
+    it.magic, it.version, it.abilities, it.sender = THE_MAGIC, THE_VERSION, KNOWS_ASKERS, <uint32_t>sender
     it.uid, it.history, it.incarnation, it.sequence = uid, history, incarnation, sequence
     return head

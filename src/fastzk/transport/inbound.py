@@ -36,6 +36,7 @@ class Inbound:
     """One other node's link to this one."""
 
     uid: int = 0
+    knows_askers: bool = False  # as the head of the last message says that was taken in
     heard_s: float = 0.0  # when it last said something
     _incarnation: int = 0
     _sequence: int = 0

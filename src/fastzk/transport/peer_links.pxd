@@ -60,3 +60,6 @@ cdef class Links:
 
     @cython.locals(inbound=Inbound)
     cpdef directory(self, peer)
+
+    @cython.locals(inbound=Inbound)
+    cpdef bint knows_askers(self, peer) except -1

@@ -3,7 +3,7 @@
 Each node has one ROUTER and one DEALER for every other node; what it says goes out through its DEALER, what it hears comes in
 through its ROUTER.  Each message begins with a head part:
 
-    u16 magic 'fz'  u8 version  u8 spare  u32 sender  u64 uid  u64 history  u64 incarnation  u64 sequence   (little-endian)
+    u16 magic 'fz'  u8 version  u8 abilities  u32 sender  u64 uid  u64 history  u64 incarnation  u64 sequence   (little-endian)
 
 A connection that ends is made anew (dialer.py), and what was on its way is lost, or comes late: `incarnation` is random per process
 start and `sequence` counts 1, 2, 3... per link, so a hole is seen (`holes`) and an echo of an older life is dropped.  Raft needs
@@ -361,6 +361,11 @@ class Links:
         inbound = self._inbound.get(peer)
         return inbound.uid if inbound is not None else 0
 
+    def knows_askers(self, peer: int) -> bool:
+        """Whether the version of a node reads and writes whom the answer to a vote is for."""
+        inbound = self._inbound.get(peer)
+        return inbound is not None and inbound.knows_askers
+
     def close(self) -> None:
         """Closes every socket; nothing more can be sent or received."""
         for dialer in self._dialers.values():
@@ -408,13 +413,14 @@ class Links:
         if inbound is None:
             inbound = self._inbound[sender] = Inbound()
         found = inbound.on_message(head.uid, head.incarnation, head.sequence, now_s)
-        if found is NEXT:
-            return sender
         if found is STRANGER:
             two = f"data directory {head.uid:016x}, and {inbound.uid:016x}, which is listened to"
             self.complain(f"node {sender}", f"two nodes call themselves {sender}: {two}")
-        elif found is BEHIND_A_HOLE:
+            return 0
+        if found is BEHIND_A_HOLE:
             self._holes[sender] = None
             self.has_lost = True
-            return sender
-        return 0
+        elif found is not NEXT:
+            return 0
+        inbound.knows_askers = head.knows_askers
+        return sender

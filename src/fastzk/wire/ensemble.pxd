@@ -32,6 +32,6 @@ cdef AppendReply _decode_reply(bytes part, long long sender, unsigned long long 
 
 
 @cython.locals(kind=int)
-cpdef decode(list parts, sender, directory=*)
+cpdef decode(list parts, sender, directory=*, knows_askers=*)
 cdef tuple _two_flags(int flags)
 cdef _expect_parts(list rest, Py_ssize_t count)

@@ -2,7 +2,7 @@
 
 Part 0, little-endian:    kind u8, then
     VOTE          flags u8 (1 pre-vote, 2 transfer), epoch u64, last_index u64, last_epoch u64
-    VOTE_REPLY    is_pre u8, is_granted u8, epoch u64
+    VOTE_REPLY    is_pre u8, is_granted u8, epoch u64; to a node that knows of askers: u64, the uid of the directory that has asked
     APPEND        epoch u64, previous_index u64, previous_epoch u64, committed_index u64, probe u64
                   further parts: the blocks, whole, in order
     APPEND_REPLY  flags u8 (1 rejected, 2 sound, 4 patient), epoch u64, index u64, hint_index u64, hint_epoch u64, probe u64
@@ -40,6 +40,7 @@ ADDRESS_BYTES_MAX = 300  # a host's name has 253 at most
 
 _VOTE = struct.Struct("<BBQQQ")
 _VOTE_REPLY = struct.Struct("<BBBQ")
+_ASKER = struct.Struct("<Q")
 REPLY_INDEX_AT = 10  # in an APPEND_REPLY
 _FORWARD = struct.Struct("<BIQ")
 _TIMEOUT_NOW = struct.Struct("<BQ")
@@ -110,7 +111,8 @@ def encode(message: EnsembleMessage) -> list[bytes]:
             flags = message.is_pre | message.is_transfer << 1
             return [_VOTE.pack(VOTE, flags, message.epoch, message.last_index, message.last_epoch)]
         case VoteReply():
-            return [_VOTE_REPLY.pack(VOTE_REPLY, message.is_pre, message.is_granted, message.epoch)]
+            head = _VOTE_REPLY.pack(VOTE_REPLY, message.is_pre, message.is_granted, message.epoch)
+            return [head + _ASKER.pack(message.asker) if message.asker else head]
         case TimeoutNow():
             return [_TIMEOUT_NOW.pack(TIMEOUT_NOW, message.epoch)]
         case Touch():
@@ -158,8 +160,18 @@ def _decode_reply(part: bytes, sender: int, directory: int) -> AppendReply:
     return make_reply(sender, epoch, is_rejected, index, hint_index, hint_epoch, probe, is_sound, head.is_patient, directory)
 
 
-def decode(parts: list[bytes], sender: int, directory: int = 0) -> EnsembleMessage:
-    """The message that node `sender` sent as these parts, from the data directory of this uid.  Raises WireError."""
+def _decode_vote_reply(part: bytes, sender: int, directory: int, knows_askers: bool) -> VoteReply:
+    _, is_pre, is_granted, epoch = _VOTE_REPLY.unpack_from(part)
+    asker = 0 if knows_askers else None
+    if len(part) > _VOTE_REPLY.size:
+        (asker,) = _ASKER.unpack(part[_VOTE_REPLY.size :])
+    return VoteReply(sender, epoch, bool(is_granted), bool(is_pre), directory, asker)
+
+
+def decode(parts: list[bytes], sender: int, directory: int = 0, knows_askers: bool = False) -> EnsembleMessage:
+    """The message that node `sender` sent as these parts, from the data directory of this uid.  Raises WireError.
+
+    knows_askers: its version reads and writes whom a VOTE_REPLY is for."""
     if not parts or not parts[0]:
         raise WireError("an empty message")
     head, rest = parts[0], parts[1:]
@@ -174,11 +186,10 @@ def decode(parts: list[bytes], sender: int, directory: int = 0) -> EnsembleMessa
             case 1:
                 _expect_parts(rest, 0)
                 _, flags, epoch, last_index, last_epoch = _VOTE.unpack(head)
-                return Vote(sender, epoch, last_index, last_epoch, *_two_flags(flags))
+                return Vote(sender, epoch, last_index, last_epoch, *_two_flags(flags), directory if knows_askers else 0)
             case 2:
                 _expect_parts(rest, 0)
-                _, is_pre, is_granted, epoch = _VOTE_REPLY.unpack(head)
-                return VoteReply(sender, epoch, bool(is_granted), bool(is_pre), directory)
+                return _decode_vote_reply(head, sender, directory, knows_askers)
             case 5:
                 _expect_parts(rest, 1)
                 _, count, epoch = _FORWARD.unpack(head)

@@ -52,6 +52,8 @@ class Hardships:
         self._nemesis = nemesis
         # Of what happens while no fault of the nemesis does.
         self._chance = Random(f"{world.seed}/hardships")
+        # The old node of a number that is used twice had yet to rejoin, too: either of the two may be let in last, and stay.
+        self._are_both_empty = False
 
     def kinds(self) -> list[tuple[str, float, Callable[[], None]]]:
         """Name, rate, and what happens."""
@@ -248,6 +250,7 @@ class Hardships:
             return
         twin = ToughHost(world, host.node_id, dict(host.config.peers))
         twin.life = host.life + 1000  # what is random of its directory is its own
+        self._are_both_empty = host.node_id in world.lossy
         world.lossy.add(host.node_id)
         world.twins[host.node_id] = twin
         twin.start()
@@ -280,6 +283,10 @@ class Hardships:
             old.ended = "replaced"
             old.crash("for good, since its number is another's")
             world.trace.line(f"{node_id} is the new directory alone")
+            if self._are_both_empty:
+                twin.ended = None
+                twin.crash("and begins with nothing, since the number may be the other one's")
+                twin.wipe()
         world.twins.clear()
         world.routes.clear()
         world.deaf_to.clear()

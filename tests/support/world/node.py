@@ -379,7 +379,7 @@ class Host:
         while self._messages:
             sender, directory, parts = self._messages.popleft()
             try:
-                heard.append((sender, decode(parts, sender, directory)))
+                heard.append((sender, decode(parts, sender, directory, knows_askers=True)))
             except WireError as error:
                 self._refuse(sender, error)
         return heard

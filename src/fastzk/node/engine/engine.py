@@ -242,7 +242,7 @@ class Engine:
         heard: list[tuple[int, EnsembleMessage]] = []
         for sender, parts in links.receive(ready):
             try:
-                heard.append((sender, decode(parts, sender, links.directory(sender))))
+                heard.append((sender, decode(parts, sender, links.directory(sender), links.knows_askers(sender))))
             except WireError as error:
                 links.complain(f"node {sender}", error)
         return heard
