@@ -171,3 +171,10 @@ def test_where_processes_share_cores_nodes_have_their_engines_apart(is_pinned: b
     assert placed[3:] == [([4, 6], 10, None)], "it waits for somebody all the time"
     nodes[0].look({"engine": 10, "worker1": 11})
     assert len(placed) == 4
+
+
+def test_the_cores_beside_the_engine_are_the_nodes_own_and_not_its(monkeypatch: pytest.MonkeyPatch) -> None:
+    allow(monkeypatch, *range(8))
+    assert Cores(config(2, 3, 5), 0).beside_engine() == [3, 5]
+    assert Cores(config(2), 0).beside_engine() == []
+    assert Cores(config(2, 3, workers=4), 0).beside_engine() == [2], "node 1's first thread keeps to the second"

@@ -14,7 +14,7 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import digest, format_tree
 from fastzk.storage._pages import address
 from fastzk.storage.empty_pages import EmptyPages
-from fastzk.storage.huge_pages import PIECE, HugePages, prepare
+from fastzk.storage.huge_pages import PIECE, HugePages, prepare, preparing
 from fastzk.storage.shm import HUGE_PAGE, create_shared, map_aligned, reopen_read_only
 from fastzk.testing.ensemble import wait_for
 
@@ -87,6 +87,23 @@ def test_memory_that_is_about_to_be_filled_gets_them_at_once() -> None:
         if huge_kib() == before:
             pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
         assert huge_kib() - before == (PIECE - HUGE_PAGE) >> 10, "no more than is whole within the range"
+    finally:
+        os.close(fd)
+
+
+def test_what_is_filled_while_its_pages_are_made_ready_stays_as_it_was_written() -> None:
+    fd = create_shared("test", SIZE + HUGE_PAGE)
+    try:
+        region, before = map_aligned(fd, SIZE, is_writable=True), huge_kib()
+        marks = range(4 * PIECE - 1, 0, -PIECE // 3)  # against the thread, so that they meet
+        with preparing(region, 0, 4 * PIECE, os.sched_getaffinity(0)):
+            for at in marks:
+                region[at] = 1
+        assert [region[at] for at in marks] == [1] * len(marks)
+        assert bytes(region[: 4 * PIECE]).count(1) == len(marks)
+        if huge_kib() == before:
+            pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
+        assert huge_kib() - before > 2 * PIECE >> 10
     finally:
         os.close(fd)
 

@@ -10,9 +10,11 @@ Rule: it is a matter of speed only.  A kernel that refuses is not asked again.""
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import threading
+from collections.abc import Collection, Iterator
 from errno import EAGAIN, EBUSY, ENOMEM
 from typing import TYPE_CHECKING
 
@@ -36,6 +38,30 @@ def prepare(region: Buffer, begin: int, end: int) -> None:
     begin, end = -(-begin // HUGE_PAGE) * HUGE_PAGE, end // HUGE_PAGE * HUGE_PAGE
     if begin < end:
         make_huge(region, begin, end)
+
+
+@contextlib.contextmanager
+def preparing(region: Buffer, begin: int, end: int, spare_cores: Collection[int]) -> Iterator[None]:
+    """The same for who fills it from its beginning meanwhile: a thread goes ahead on the spare cores, if there are any.
+
+    Clearing the pages is a quarter of loading a snapshot, so who fills them does not catch up."""
+    lead = min(end, (begin + PIECE) // HUGE_PAGE * HUGE_PAGE) if spare_cores else end
+    prepare(region, begin, lead)
+    if lead == end:
+        yield
+        return
+    thread = threading.Thread(target=_prepare_on, args=(spare_cores, region, lead, end), name="huge-pages", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        thread.join()
+
+
+def _prepare_on(cores: Collection[int], region: Buffer, begin: int, end: int) -> None:
+    with contextlib.suppress(OSError):  # just taken from the container: the thread stays where it is
+        os.sched_setaffinity(0, cores)
+    prepare(region, begin, end)
 
 
 class HugePages:

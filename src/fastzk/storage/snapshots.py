@@ -9,14 +9,14 @@ Rule: a snapshot that cannot be written is given up and its file removed; the no
 Rule: nobody reads a damaged snapshot in silence: what is wrong is raised, with file and offset."""
 
 import re
-from collections.abc import Generator
+from collections.abc import Collection, Generator
 
 from fastzk import limits
 from fastzk._core.memory.arena import Arena
 from fastzk._core.snapshot.load import RecordDamaged, SnapshotLoader
 from fastzk._core.snapshot.write import SnapshotEncoder
 from fastzk.storage.disk import Disk, File
-from fastzk.storage.huge_pages import prepare
+from fastzk.storage.huge_pages import prepare, preparing
 from fastzk.storage.segments import End
 from fastzk.storage.snapshot_file import ChunkWriter, SnapshotDamaged, SnapshotMeta, header_checksum, read_chunks, read_header
 
@@ -95,13 +95,13 @@ class SnapshotStore(SnapshotFiles):
         finally:
             file.close()
 
-    def load(self, index: int, arena: Arena) -> SnapshotMeta:
+    def load(self, index: int, arena: Arena, spare_cores: Collection[int] = ()) -> SnapshotMeta:
         """Fills a new arena from a snapshot.  Raises SnapshotDamaged, or MemoryError when the arena is too small; after
-        either the arena is good for nothing."""
+        either the arena is good for nothing.  spare_cores: where a thread may help."""
         file = self.disk.open(self.path(index))
         try:
             self.checked_header(file, index)
-            return load_snapshot(file, arena)
+            return load_snapshot(file, arena, spare_cores)
         finally:
             file.close()
 
@@ -136,16 +136,17 @@ class SnapshotStore(SnapshotFiles):
         return meta, header
 
 
-def load_snapshot(file: File, arena: Arena) -> SnapshotMeta:
+def load_snapshot(file: File, arena: Arena, spare_cores: Collection[int] = ()) -> SnapshotMeta:
     """Fills a new arena from a file that is a snapshot, whatever its name.  Raises as SnapshotStore.load()."""
     meta, header = _possible_header(file)
     loader = SnapshotLoader(arena, meta.state)
-    for begin, end in loader.room():
-        prepare(arena.region, begin, min(end, begin + ROOM_PER_BYTE * file.size()))
+    index, heap = [(begin, min(end, begin + ROOM_PER_BYTE * file.size())) for begin, end in loader.room()]
+    prepare(arena.region, *index)
     offset = 0
     try:
-        for offset, payload in read_chunks(file, header):  # noqa: B007
-            loader.add_chunk(payload)
+        with preparing(arena.region, *heap, spare_cores):
+            for offset, payload in read_chunks(file, header):  # noqa: B007
+                loader.add_chunk(payload)
         offset = 0  # what is wrong with the whole is the header's fault, or nobody's
         loader.finish()
     except RecordDamaged as damage:

@@ -142,6 +142,7 @@ class Engine:
             peer_limits=lag,
             pending_bytes_max=min(limits.PENDING_BYTES_MAX, memory.on_way),
             tree_bytes=memory.tree,
+            spare_cores=setup.spare_cores,
         )
         self._core = NodeCore(config, arena, world, _monotonic_ms())
         self._huge_pages = HugePages(region, arena)

@@ -115,6 +115,7 @@ class World:
     pace: SnapshotPace = field(default_factory=SnapshotPace)
     pending_bytes_max: int = PENDING_BYTES_MAX
     tree_bytes: int = 0  # for a tree of so much there is memory; 0: for any
+    spare_cores: Sequence[int] = ()  # the node's other cores, which idle until it serves
     # Of the consensus; a simulation makes them absurdly small.
     peer_limits: Limits = field(default_factory=Limits)
     election_ticks: int = ELECTION_TICKS

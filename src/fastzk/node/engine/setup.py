@@ -22,3 +22,4 @@ class EngineSetup:
     members: bytes  # what DATA/members holds
     stats_fd: int
     run_fd: int  # DATA/run, where the node's processes ask each other
+    spare_cores: Sequence[int] = ()  # the node's, but for the one that the engine keeps to

@@ -37,7 +37,7 @@ def loaded(config: NodeConfig, world: World, arena: Arena, store: SnapshotStore,
         format_tree(arena)
         return Machine(arena, config.node_id), Members.decode(world.members)
     try:
-        meta = store.load(index, arena)
+        meta = store.load(index, arena, world.spare_cores)
     except SnapshotDamaged as damage:
         # Its checksums are right and what it says makes no sense; the arena is good for nothing now.
         DamagedFiles(world.disk, str(config.data_dir)).move(damage.file)

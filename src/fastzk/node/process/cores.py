@@ -57,6 +57,13 @@ class Cores:
         """Where this process runs."""
         return self._shares.get(name, self._cores)
 
+    def beside_engine(self) -> list[int]:
+        """The cores where the engine's first thread is not; all of several, if the kernel places it."""
+        own = self.of("engine")
+        if len(own) > 1:
+            own = [] if self._place is None else [self._cores[self._place % len(self._cores)]]
+        return [core for core in self._cores if core not in own]
+
     def look(self, processes: Mapping[str, int]) -> None:
         """Follows what has changed; processes: the ids of those that run."""
         if not self._named:

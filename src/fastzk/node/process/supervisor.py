@@ -307,6 +307,7 @@ class Supervisor:
             members=self._directory.members,
             stats_fd=self._stats_fd,
             run_fd=self._run_fd,
+            spare_cores=self._cores.beside_engine(),
         )
         Engine(setup).run()
 
