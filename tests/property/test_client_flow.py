@@ -3,6 +3,7 @@ should leave to the session.
 Method: Hypothesis makes calls and replies.  Requests are compared with records.py's, values with decode_reply's, in both ways of
 completing; then replies are damaged, byte by byte or by what they say, and none of the damaged ones may be taken."""
 
+from functools import partial
 from typing import Any
 
 import pytest
@@ -13,10 +14,11 @@ from fastzk import paths
 from fastzk.client import _values, values
 from fastzk.client._call import AsyncResult, Call
 from fastzk.client._pipeline import Pipeline
+from fastzk.client.watches import WatchKind
 from fastzk.client.watching import SessionWatches
 from fastzk.data import ACL, Id, ZnodeStat
 from fastzk.defs import OpCode
-from fastzk.errors import BadVersionError, FastzkError, InvalidPathError, NoNodeError
+from fastzk.errors import BadVersionError, FastzkError, InvalidPathError, NoAuthError, NoNodeError
 from fastzk.limits import REPLY_BYTES_MAX, RESULTS_REMEMBERED_MAX
 from fastzk.wire import frames, records
 from fastzk.wire.jute import RecordError
@@ -150,6 +152,7 @@ def test_a_damaged_reply_is_left_or_is_what_the_plain_code_reads(asked: tuple[in
 
 
 BODY = records.encode_reply(OpCode.DELETE, None)
+STAT = ZnodeStat(*range(11))
 
 
 @pytest.mark.parametrize(
@@ -183,6 +186,40 @@ def test_calls_with_more_to_do_are_left_to_the_session() -> None:
     flow.take_calls(b"")
     assert flow.settle_replies(reply(1, 1, BODY)) == 0
     assert Pipeline(SessionWatches("")).settle_replies(reply(1, 1, BODY)) == 0, "nothing was asked"
+
+
+@pytest.mark.parametrize("err", [0, NoNodeError.code, NoAuthError.code])
+@pytest.mark.parametrize("function", [print, here, partial(here, print), SessionWatches("").on_event])
+@pytest.mark.parametrize(
+    ("op", "kind", "value"),
+    [
+        (OpCode.EXISTS, WatchKind.DATA, STAT),
+        (OpCode.GET_DATA, WatchKind.DATA, (b"", STAT)),
+        (OpCode.GET_CHILDREN, WatchKind.CHILD, ()),
+    ],
+)
+def test_a_watch_is_entered_as_the_session_enters_it(op: int, kind: WatchKind, value: Any, function: Any, err: int) -> None:
+    compiled, plain = SessionWatches(""), SessionWatches("")
+    flow, call = Pipeline(compiled), Call(op, b"", "/a", AsyncResult(here), kind, function)
+    flow.queue.append(call)
+    flow.take_calls(b"")
+    assert flow.settle_replies(reply(1, 1, b"" if err else records.encode_reply(op, value), err))
+    plain.enter(call, call.failure(err) if err else None)
+    assert [compiled.by_path(each) for each in WatchKind] == [plain.by_path(each) for each in WatchKind]
+
+
+def test_a_watch_whose_hash_is_the_users_is_left_to_the_session() -> None:
+    """A thread of callers runs no function of the user's while it holds the client's lock."""
+
+    class Hashed:
+        def __call__(self, event: object) -> None: ...
+        def __hash__(self) -> int:
+            return 7
+
+    flow = Pipeline(SessionWatches(""))
+    flow.queue.append(Call(OpCode.EXISTS, b"", "/a", AsyncResult(here), WatchKind.DATA, Hashed()))
+    flow.take_calls(b"")
+    assert flow.settle_replies(reply(1, 1, records.encode_reply(OpCode.EXISTS, STAT))) == 0
 
 
 def test_an_error_is_the_results_and_a_fault_of_finish_leaves_all_as_it_was() -> None:

@@ -25,6 +25,8 @@ cdef class Call:
     cdef readonly bint is_logged    # it enters the log: the server remembers its result
     # False: the session has more to do with it than to send it and to hand over its answer.
     cdef readonly bint is_plain
+    # Not plain only for its watch, whose function and path are kept in a dict without the interpreter's help.
+    cdef bint is_watching
     cdef public int32_t xid         # under which it is sent, 0 before the first time
     cdef public int tries           # how often it was sent
 

@@ -8,8 +8,10 @@ from fastzk.client._clock cimport monotonic_s
 from libc.stdint cimport int64_t
 
 import threading
-from types import GenericAlias
+from functools import partial
+from types import BuiltinFunctionType, FunctionType, GenericAlias, MethodType
 
+from fastzk.client.watches import WatchKind
 from fastzk.defs import OpCode, Xid
 from fastzk.errors import AnswerLostError, ClientTimeoutError, FastzkError, error_for
 
@@ -17,6 +19,10 @@ cdef object _FastzkError = FastzkError
 cdef object _AnswerLostError = AnswerLostError
 cdef object _error_for = error_for
 cdef object _make_lock = threading.Lock
+cdef object _DATA = WatchKind.DATA
+cdef object _CHILD = WatchKind.CHILD
+cdef type _Method = MethodType
+cdef tuple _BY_ADDRESS = (FunctionType, BuiltinFunctionType, partial)
 
 NOT_AGREED = (
     "the servers have not agreed yet to take more than 1 MB at once; new ones do within seconds, others once "
@@ -25,6 +31,11 @@ NOT_AGREED = (
 # Numbers that are not counted up.
 cdef dict _FIXED_XIDS = {
     OpCode.AUTH: Xid.AUTH, OpCode.SASL: Xid.AUTH, OpCode.SET_WATCHES: Xid.SET_WATCHES, OpCode.SET_WATCHES2: Xid.SET_WATCHES}
+
+
+cdef bint _is_known_by_address(function) except -1:
+    """Whether it is hashed and compared without a function of the user's."""
+    return type(function.__func__ if type(function) is _Method else function) in _BY_ADDRESS
 
 
 @cython.final
@@ -52,6 +63,7 @@ cdef class Call:
         self.is_plain = function is None and removes is None and not is_own and op != OPCODE_AUTH and op != OPCODE_SASL
         if not self.is_plain:
             self.xid = _FIXED_XIDS.get(op, 0)
+            self.is_watching = (watch is _DATA or watch is _CHILD) and type(path) is str and _is_known_by_address(function)
         return 0
 
     @property

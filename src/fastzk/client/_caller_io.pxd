@@ -3,7 +3,7 @@
     ask()         few are unanswered: the call leaves at once, from the caller's thread.  Else it waits for the next
                   message, sent by whoever comes first: a caller with BATCH of them, one that waits, the own thread
     wait_for()    the caller becomes the receiver: takes what comes in, for all, until its own result is there
-    the rest      connecting, pings, events, watches, faults, functions of users: the own thread's (driver.py)
+    the rest      connecting, pings, events, faults, functions of users: the own thread's (driver.py)
 
 Rules:
   * Pipeline, socket and Session are used under the lock only, by whichever thread; it is never held while waiting.

@@ -107,11 +107,13 @@ cdef class CallerIo(Waiting):
         cdef Call call
         if getpid() != self.pid:
             raise ForkedError(FORKED)
-        result = new_result(self.dispatch, finish, path, self if function is None and removes is None else None)
+        result = new_result(self.dispatch, finish, path, self)
         if self.flow.is_too_large(body):
             result.complete(None, self.flow.excess(body))
             return result
         call = new_call(op, body, path, result, watch, function, removes)
+        if not call.is_watching and (function is not None or removes is not None):
+            result.lane = None  # the own thread takes its answer
         if not self.submit(call, before):
             result.complete(None, self.refusal())
         return result

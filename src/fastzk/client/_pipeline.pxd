@@ -1,7 +1,7 @@
 """The calls of a session on their way over an open connection: numbered and encoded in, answered in order.
 
-Rule: what is usual is done here, and nothing else: a plain call whose reply is the next one, well formed, with a zxid that does
-not fall.  take() stops before all else (events, pings, watches, faults), and the Session, which is Python, decides.
+Rule: what is usual is done here, and nothing else: a plain call, or a read with a watch, whose reply is the next one, well formed,
+with a zxid that does not fall.  take() stops before all else (events, pings, faults), and the Session, which is Python, decides.
 Rule: a reply's value is made before the call leaves `pending`: if making it raises, nothing has happened."""
 
 from fastzk.client._call cimport AsyncResult, Call
@@ -18,6 +18,7 @@ cdef class Pipeline:
     cdef public object queue
     cdef public object pending
     cdef object watches                 # its SessionWatches
+    cdef dict data_watches, exist_watches, child_watches        # of these: by path, the functions
     cdef public int32_t xid             # the last one given out; counts on over connections
     cdef public int64_t last_zxid       # the highest that an answer had
     cdef public int logged_count        # of the pending ones: those that the server has to remember the results of
@@ -39,3 +40,5 @@ cdef class Pipeline:
     # are completed at once.  With is_own False it stops before what would run the interpreter, the user's functions or ours.
     cdef Py_ssize_t take(self, const char *data, Py_ssize_t size, list outcomes, bint is_own) except -1
     cdef bint take_one(self, const char *data, Py_ssize_t size, list outcomes, bint is_own) except -1
+    # The read of a call that is_watching has been answered so; as SessionWatches.enter().
+    cdef int enter_watch(self, Call call, int32_t err) except -1

@@ -6,7 +6,7 @@ The plain twins are frames.py and records.py; tests/property/test_client_flow.py
     frame of a reply     int32 size | int32 xid | int64 zxid | int32 err | fields, if err is 0"""
 
 cimport cython
-from fastzk._core.codes cimport ERR_SYSTEM
+from fastzk._core.codes cimport ERR_NO_NODE, ERR_SYSTEM, OPCODE_EXISTS
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_SET_ITEM
@@ -20,6 +20,7 @@ from collections import deque
 
 from fastzk import limits
 from fastzk.client.call import Answer
+from fastzk.client.watches import WatchKind
 from fastzk.data import ACL, Id, ZnodeStat
 from fastzk.defs import OpCode
 from fastzk.errors import EXCEPTIONS, BadArgumentsError
@@ -43,6 +44,7 @@ cdef type _ACL = ACL
 cdef type _Id = Id
 cdef type _MultiResult = MultiResult
 cdef object _Answer = Answer
+cdef object _DATA = WatchKind.DATA
 cdef object _MALFORMED = object()
 cdef object _decode_reply = decode_reply
 cdef dict _EXCEPTIONS = EXCEPTIONS
@@ -99,10 +101,12 @@ cdef class Pipeline:
     """What a Session knows of its calls."""
 
     def __init__(self, watches not None):
-        """watches: the SessionWatches, asked what a removal is to say."""
+        """watches: the SessionWatches, told of reads, and asked what a removal is to say."""
         self.queue = deque()
         self.pending = deque()
         self.watches = watches
+        self.data_watches, self.exist_watches = watches.by_path(WatchKind.DATA), watches.by_path(WatchKind.EXIST)
+        self.child_watches = watches.by_path(WatchKind.CHILD)
         self.request_bytes_max = REQUEST_BYTES_MAX
 
     def excess(self, bytes body not None):
@@ -177,7 +181,7 @@ cdef class Pipeline:
         if xid <= 0 or zxid < self.last_zxid or not self.pending:
             return False
         call = self.pending[0]
-        if call.xid != xid or not call.is_plain:
+        if call.xid != xid or not (call.is_plain or call.is_watching):
             return False
         if outcomes is None:
             result = call.token
@@ -201,6 +205,8 @@ cdef class Pipeline:
         if result is not None and result.finish is not None:
             made = result.made(value, error)
             value, error = made[0], made[1]
+        if call.is_watching:
+            self.enter_watch(call, err)
         self.pending.popleft()
         self.logged_count -= call.is_logged
         self.last_zxid = zxid
@@ -209,6 +215,15 @@ cdef class Pipeline:
         else:
             result.settle(value, error, zxid)
         return True
+
+    cdef int enter_watch(self, Call call, int32_t err) except -1:
+        cdef dict by_path = self.data_watches if call.watch is _DATA else self.child_watches
+        if err == ERR_NO_NODE and call.op == OPCODE_EXISTS:
+            by_path = self.exist_watches
+        elif err:
+            return 0
+        (<dict>by_path.setdefault(call.path, {}))[call.function] = None
+        return 0
 
 
 cdef bytes _message(bytes head, list calls, Py_ssize_t body_bytes):

@@ -21,6 +21,7 @@ from fastzk.wire import records
 
 # An enumeration's members take longer to look up than a call has time.
 _EXISTS, _GET_DATA, _GET_CHILDREN = int(OpCode.EXISTS), int(OpCode.GET_DATA), int(OpCode.GET_CHILDREN)
+_DATA, _CHILD = WatchKind.DATA, WatchKind.CHILD
 
 
 class Reads(Caller):
@@ -40,10 +41,11 @@ class Reads(Caller):
     ) -> AsyncResult[ZnodeStat | None]:
         """As exists()."""
         path = self._checked_path(path)
-        if watch is None and not self._is_linearizable(linearizable):
-            return self._ask(_EXISTS, values.path_flag(self.chroot, path, False), path, values.none_if_missing)
+        if not self._is_linearizable(linearizable):
+            body = values.path_flag(self.chroot, path, watch is not None)
+            return self._ask(_EXISTS, body, path, values.none_if_missing, _DATA, watch)
         request = records.Exists(self._full(path), watch is not None)
-        return self._read(request, path, values.none_if_missing, linearizable, WatchKind.DATA, watch)
+        return self._read(request, path, values.none_if_missing, linearizable, _DATA, watch)
 
     def get(
         self, path: str, watch: WatchFunction | None = None, linearizable: bool | None = None, *, timeout: float | None = None
@@ -61,10 +63,11 @@ class Reads(Caller):
     ) -> AsyncResult[tuple[bytes, ZnodeStat]]:
         """As get()."""
         path = self._checked_path(path)
-        if watch is None and not self._is_linearizable(linearizable):
-            return self._ask(_GET_DATA, values.path_flag(self.chroot, path, False), path, values.data_and_stat)
+        if not self._is_linearizable(linearizable):
+            body = values.path_flag(self.chroot, path, watch is not None)
+            return self._ask(_GET_DATA, body, path, values.data_and_stat, _DATA, watch)
         request = records.GetData(self._full(path), watch is not None)
-        return self._read(request, path, values.data_and_stat, linearizable, WatchKind.DATA, watch)
+        return self._read(request, path, values.data_and_stat, linearizable, _DATA, watch)
 
     @overload
     def get_children(
@@ -138,11 +141,12 @@ class Reads(Caller):
     ) -> AsyncResult[Any]:
         """As get_children(), but that it fails with AnswerLostError when the list is more than a server sends at once."""
         path = self._checked_path(path)
-        if watch is None and not include_data and not self._is_linearizable(linearizable):
-            return self._ask(_GET_CHILDREN, values.path_flag(self.chroot, path, False), path, values.children_of)
+        if not include_data and not self._is_linearizable(linearizable):
+            body = values.path_flag(self.chroot, path, watch is not None)
+            return self._ask(_GET_CHILDREN, body, path, values.children_of, _CHILD, watch)
         cls = records.GetChildren2 if include_data else records.GetChildren
         finish = values.children_and_stat if include_data else values.children_of
-        return self._read(cls(self._full(path), watch is not None), path, finish, linearizable, WatchKind.CHILD, watch)
+        return self._read(cls(self._full(path), watch is not None), path, finish, linearizable, _CHILD, watch)
 
     def iter_children(self, path: str, linearizable: bool | None = None, *, timeout: float | None = None) -> Iterator[str]:
         """The names of a znode's children one after the other, for very many: they are read some thousand at a time.

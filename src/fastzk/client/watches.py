@@ -72,6 +72,10 @@ class WatchTable:
         # By kind and path; a dict of functions, since a set has no order.
         self._waiting: dict[WatchKind, dict[str, dict[WatchFunction, None]]] = {kind: {} for kind in WatchKind}
 
+    def by_path(self, kind: WatchKind) -> dict[str, dict[WatchFunction, None]]:
+        """Those of a kind, for compiled code to add to: the same dict for as long as the table lives."""
+        return self._waiting[kind]
+
     def add(self, kind: WatchKind, path: str, function: WatchFunction) -> None:
         """The server has armed the watch."""
         self._waiting[kind].setdefault(path, {})[function] = None

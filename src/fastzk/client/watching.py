@@ -1,6 +1,7 @@
 """What a session's calls and the server's events mean for its watches.
 
-Rule: a watch is entered when its read's answer is taken, before the next record is: no event can overtake it.
+Rule: a watch is entered when its read's answer is taken, before the next record is: no event can overtake it.  For most
+functions _pipeline.pyx does that, in the thread that waits for the answer.
 Rule: functions are the client's business, the server knows paths and kinds: it is told when the last function goes.
 Rule: here alone paths get the chroot, and lose it."""
 

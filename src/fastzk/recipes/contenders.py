@@ -20,7 +20,9 @@ together with his leaving.  Who knows of nobody waits until he has left: then th
 Rule: a place has a name that no other has.  So it is found again when the answer to its making was lost."""
 
 import re
+from bisect import bisect_left
 from collections.abc import Sequence
+from operator import itemgetter
 from typing import Any
 from uuid import uuid4
 
@@ -35,6 +37,7 @@ from fastzk.recipes.waiting import News
 from fastzk.recipes.znodes import delete_later, delete_surely
 
 _SIGN = "-was-first"
+_DIGITS = itemgetter(slice(-10, None))  # of a name: they sort as its number does
 _SHORT = 32  # to list so many costs no more than to be told
 
 
@@ -154,13 +157,13 @@ class Place:
     def _nearest(self, names: list[str]) -> str | None:
         if self.znode not in names:
             raise NoNodeError(self.path)
-        own = number_of(self.znode)
+        own = _DIGITS(self.znode)
         # Whoever is in the way of this place would wait for it, if he came later.
-        others = [name for name in names if self._in_the_way.search(name)]
-        before = [name for name in others if number_of(name) < own]
-        self._is_awaited = any(number_of(name) > own for name in others)
+        others = sorted(filter(self._in_the_way.search, names), key=_DIGITS)
+        before = bisect_left(others, own, key=_DIGITS)
+        self._is_awaited = bool(others) and _DIGITS(others[-1]) > own
         self._is_first, self._count = not before, len(names)
-        return paths.join(self._path, max(before, key=number_of)) if before else None
+        return paths.join(self._path, others[before - 1]) if before else None
 
 
 def numbered(kinds: Sequence[str]) -> re.Pattern[str]:

@@ -118,7 +118,7 @@ class Counter(Generic[Number]):
         for known in (last, None):
             before, version = known or self._read()
             written = self.client.set_async(self.path, self._encode(before + amount), version)
-            # In the same message: one who is always faster would keep all others waiting.
+            # In the same round trip: one who is always faster would keep all others waiting.
             line = self.client.exists_async(self._line)
             try:
                 stat = written.get()
