@@ -249,8 +249,8 @@ PLOTS = [
          "requests per second, offered", where={"sweep": "rate", "op": "getData"}, aside=["load_percent"]),
     Plot("latency-writes", "Latency of setData against load", "curves", ["p50_us", "p99_us"], "microseconds", "rate",
          "requests per second, offered", where={"sweep": "rate", "op": "setData"}, aside=["load_percent"],
-         note="Each request is sent by itself, when it is due, from the same two cores: 35,000 a second keep them busy, a quarter "
-              "of that with the load. So the latencies are mostly those of waiting for a core."),
+         note="Each request is sent by itself, when it is due, by a program on the nodes' own two cores. At the higher rates "
+              "that keeps both busy, and the latencies are mostly those of waiting for a core."),
     Plot("values", "Throughput against the size of the values", "curves", ["per_second"], "requests per second", "value_bytes",
          "bytes of each value", where={"sweep": "value_bytes"}),
     Plot("growth", "Cost of a getData against the number of znodes", "growth", ["cpu_ns", "wall_ns"], "nanoseconds for each",

@@ -103,7 +103,7 @@ cdef class SnapshotLoader:
         return 0
 
     def room(self) -> list[tuple[int, int]]:
-        """The bytes of the index and of the heap, [begin, end), that will be filled if the state is right; a little more will be."""
+        """The bytes of index and heap, [begin, end), that will be filled if the state is right; a little more will be."""
         cdef const arena_header_t *header = self.a.header
         buckets = (1 << header.index_level) + header.index_split
         heap = self.a.heap_offset + self.znodes * ZNODE_HEAD + self.state.data_bytes
