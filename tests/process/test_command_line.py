@@ -8,6 +8,7 @@ import os
 import signal
 import subprocess
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import pexpect
@@ -221,7 +222,8 @@ def test_changes_are_told_by_the_next_session_too(client: Client) -> None:
     """Who watches is stopped for longer than his session lives, and goes on."""
     command = [PROGRAM, "-s", client_hosts(client), "--timeout", "4"]
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as watching:
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as watching, ExitStack() as ending:
+        ending.callback(watching.kill)  # one that is stopped would be waited for for ever
         assert watching.stdin is not None
         assert watching.stdout is not None
         watching.stdin.write("create -e /mine\nwatch -R -n 2 /a\n")
