@@ -23,7 +23,7 @@ REASONS = {
     ),
     "encryption": (
         "With small messages most of it is OpenSSL's way to a record, some 9,000 instructions in cold caches, four times and "
-        "more for each write; with large ones it is AES, at 2.6 GB/s on this processor, of every byte for each follower and "
+        "more for each write; with large ones it is AES, of every byte for each follower and "
         "from each. Next: less to send, since a follower is sent its own clients' writes, too."
     ),
     "one read": (
@@ -35,17 +35,18 @@ REASONS = {
         "not looked into, which is the next step."
     ),
     "restart": (
-        "Two thirds of it are the snapshot: a million znodes are put at random places of a memory that no cache knows yet. The "
-        "rest is Python's start. Next: the file is read by a thread of its own."
+        "More than half of it is the snapshot: it is checked, then a million znodes are put at random places of a memory that no "
+        "cache knows yet. A third is Python's start. Next: the file is checked by another core."
     ),
-    "idle": "A thousand pings a second, each of which wakes a worker, at some 50 µs. Next: workers that gather pings for a moment.",
+    "idle": "A thousand pings a second, each of which wakes a worker, for 40 to 70 µs. Next: workers that gather pings.",
     "python": (
         "An answer is checked, matched with its request and decoded, and the receiving thread is told twice for each call, where "
         "pyzmq alone hands over its bytes. Next: a receiving thread that stays away while calls follow each other closely."
     ),
     "recipes": (
-        "Sixteen threads share one interpreter with the measurement, and each hand-over waits for one write after the other. "
-        "Next: fewer requests for each hand-over."
+        "A contended step is two writes, three reads and an event, where the floor's is one write. Both cores are busy: two fifths "
+        "of their time are the nodes', as much is that of sixteen clients in one interpreter. Next: an addition that the nodes "
+        "do themselves."
     ),
     "memory": (
         "A znode with a path of 20 characters and 100 bytes of data takes 226 bytes of the arena: 112 for itself, 104 for its "
