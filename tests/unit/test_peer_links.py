@@ -245,7 +245,8 @@ def test_a_port_for_clients_is_told_from_one_for_nodes(caplog: pytest.LogCapture
 
 
 GREETING = b"\xff" + bytes(8) + b"\x7f\x03\x01" + b"NULL".ljust(20, b"\0") + bytes(32)
-HANDSHAKE = GREETING + b"\x04\x1a\x05READY\x0bSocket-Type\0\0\0\x06DEALER"
+READY = b"\x05READY\x0bSocket-Type\0\0\0\x06DEALER"
+HANDSHAKE = GREETING + bytes([4, len(READY)]) + READY
 
 
 def frame(part: bytes, size: int = 0) -> bytes:
@@ -285,6 +286,13 @@ def is_cut_off(one: socket.socket) -> bool:
     return True
 
 
+@pytest.fixture
+def _patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nobody is cut off for taking long."""
+    monkeypatch.setattr("fastzk.transport.peer_links.STRANGER_S", 1000.0)
+
+
+@pytest.mark.usefixtures("_patient")
 @pytest.mark.parametrize("end", [frame(b"some of it", 30 << 20), frame(b"") * 2000], ids=["a large part", "parts without end"])
 def test_a_stranger_cannot_make_us_hold_much(pair: Pair, end: bytes) -> None:
     """A hundred of them could hold 32 MiB each, before anybody knew who they were."""
@@ -306,6 +314,7 @@ def test_a_node_of_the_ensemble_may_begin_with_a_large_message(pair: Pair) -> No
         assert [len(part) for _, parts in pair.receive(pair.two, 1) for part in parts] == [5 << 20, 1]
 
 
+@pytest.mark.usefixtures("_patient")
 def test_all_together_hold_no_more_than_there_is_for_them(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fastzk.transport.peer_links.HELD_BYTES_MAX", 8 << 20)
     pair.two.history = 7
