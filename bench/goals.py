@@ -62,7 +62,8 @@ def _called(mode: str, **more: Condition) -> Mapping[str, Condition]:
 def _shared(recipe: str, contenders: int, bound: float) -> Goal:
     what = f"{recipe}: steps per second of {contenders} contender{'s' if contenders > 1 else ''}"
     conditions: Mapping[str, Condition] = {"recipe": recipe, "contenders": contenders}
-    return Goal(what, "recipes", "per_second", conditions, bound, at_least=True, beside=KAZOO, reason="recipes")
+    reason = "counter" if recipe == "counter" and contenders > 1 else ""
+    return Goal(what, "recipes", "per_second", conditions, bound, at_least=True, beside=KAZOO, reason=reason)
 
 
 DISK: Mapping[str, Condition] = {"nodes": 3, "file_system": "disk"}
@@ -124,7 +125,7 @@ GOALS = [
     # the recipes, beside kazoo's on ZooKeeper
     *(_shared(recipe, contenders, bound) for recipe in ("lock", "queue", "counter") for contenders, bound in ((1, 1.3), (16, 3))),
     Goal("counter: steps per second of 16 contenders, beside one write for each", "recipes", "per_second",
-         {"recipe": "counter", "contenders": 16}, 0.9, at_least=True, beside=FLOOR, reason="recipes"),
+         {"recipe": "counter", "contenders": 16}, 0.9, at_least=True, beside=FLOOR, reason="counter"),
     # what is not throughput
     Goal("memory of a znode of 100 bytes, made by a client", "memory", "bytes_per_znode",
          {"data_bytes": 100, "znodes": MILLION, "made": "through the protocol", "of": "engine RSS"}, 250, "bytes", reason="memory"),

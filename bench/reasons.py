@@ -43,7 +43,7 @@ REASONS = {
         "An answer is checked, matched with its request and decoded, and the receiving thread is told twice for each call, where "
         "pyzmq alone hands over its bytes. Next: a receiving thread that stays away while calls follow each other closely."
     ),
-    "recipes": (
+    "counter": (
         "A contended step is two writes, three reads and an event, where the floor's is one write. Both cores are busy: two fifths "
         "of their time are the nodes', as much is that of sixteen clients in one interpreter. Next: an addition that the nodes "
         "do themselves."
