@@ -7,6 +7,7 @@ import os
 import select
 import subprocess
 import sys
+import time
 from pathlib import Path
 from random import Random
 
@@ -62,6 +63,22 @@ def test_an_idle_log_makes_files_that_the_next_segments_are(tmp_path: Path) -> N
     writer.close()
     assert unnamed() == before
     assert sum(path.stat().st_size for path in tmp_path.iterdir()) < sum(each.size for each in ranges) * 1.1, "zeros are left"
+
+
+def test_no_zeros_are_begun_in_the_time_of_an_election(tmp_path: Path) -> None:
+    """A log whose leader has died is idle; its vote and the next leader's first block would wait behind them."""
+    random, end = Random(5), End()
+    log = SegmentLog.open(RealDisk(), str(tmp_path))
+    writer = LogWriter(log)
+    append(writer, random, end, 8 << 20)
+    last_s = time.monotonic()
+    append(writer, random, end, 1)
+    with open(log.path(1), "rb") as file:
+        size = os.fstat(file.fileno()).st_size
+        while os.fstat(file.fileno()).st_size == size and time.monotonic() < last_s + SECONDS:
+            time.sleep(0.001)
+    assert 0.09 < time.monotonic() - last_s < SECONDS
+    writer.close()
 
 
 def test_zeros_that_have_left_the_cache_are_not_read_to_be_written_over(tmp_path: Path) -> None:

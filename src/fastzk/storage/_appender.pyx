@@ -114,7 +114,7 @@ cdef extern from "<unistd.h>" nogil:
 
 cdef enum:
     BATCH_BYTES_MAX = 8 << 20   # bounds how long the first of a batch waits for the last
-    IDLE_MS = 10                # without a batch: then there is time for zeros
+    IDLE_MS = 100               # without a batch: then there is time for zeros.  Longer than an election, which they delay
     LOOK_MS = 1000              # between two looks at whether there should be more, or fewer
 
     OP_APPEND = 1
