@@ -2,7 +2,7 @@
 
 Rule: all are immutable, compare by value, and unpack like kazoo's of the same name."""
 
-from base64 import b64encode
+from binascii import b2a_base64
 from typing import NamedTuple
 
 from fastzk.defs import EventType, KeeperState, Perms
@@ -113,7 +113,7 @@ def make_digest_acl_credential(username: str, password: str) -> str:
     from hashlib import sha1  # it brings OpenSSL, megabytes that a node needs in no process but a worker
 
     digest = sha1(f"{username}:{password}".encode()).digest()
-    return f"{username}:{b64encode(digest).decode('ascii')}"
+    return f"{username}:{b2a_base64(digest, newline=False).decode('ascii')}"
 
 
 def make_acl(

@@ -1,5 +1,7 @@
 """Goal: bad words on the command line get one clear line.  Method: each wrong form, and what its message must name."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -342,3 +344,10 @@ def test_an_option_that_is_not_there_is_told_with_the_one_that_was_meant(capsys:
 def test_a_second_port_as_zookeeper_has_it_is_told_to_be_needless() -> None:
     with pytest.raises(ConfigError, match="has two ports, and there is none for elections here"):
         parse_arguments(["--peers", "1=127.0.0.1:2891:3888"])
+
+
+def test_what_an_engine_has_no_use_for_is_not_imported_before_it_is_forked() -> None:
+    """Each of these would stay in the memory of all of a node's processes, and lengthen each start."""
+    program = "import sys; from fastzk.node.main import parse_arguments; parse_arguments([]); print(*sys.modules)"
+    imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
+    assert not {"base64", "ctypes", "datetime", "numpy", "shutil", "ssl", "zmq"} & set(imported)

@@ -215,6 +215,10 @@ def _check_listeners(listeners: Mapping[str, Address | None]) -> None:
 class _Parser(argparse.ArgumentParser):
     """Tells of a mistake in one line, and what may have been meant."""
 
+    def format_help(self) -> str:
+        self.formatter_class = argparse.RawDescriptionHelpFormatter  # as wide as the terminal
+        return super().format_help()
+
     def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
         options, unknown = self.parse_known_args(args, namespace)
         if unknown:
@@ -234,7 +238,8 @@ def _parser() -> argparse.ArgumentParser:
         prog="fastzk-node",
         description="One node of a fastzk ensemble: ZooKeeper's data model and guarantees.",
         epilog=_EPILOG,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
+        # Each option makes one; without a width it would import shutil and three compressors, which the engine would keep.
+        formatter_class=functools.partial(argparse.HelpFormatter, width=80),
     )
     option = parser.add_argument
     _add_file_options(parser)
