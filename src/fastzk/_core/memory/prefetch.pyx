@@ -75,11 +75,14 @@ cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:
 
 
 cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref) noexcept nogil:
-    """Asks for the znode that may be the wanted one, with a path as long; False when there is none."""
+    """Asks for the end of a znode that may be the wanted one, with a path as long: one in three is not, and the end tells.  False
+    when there is none."""
+    cdef const char *end
     wanted.znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD + <uint64_t>wanted.size)
     if wanted.znode == NULL:
         return False
-    prefetch_all(<const char *>wanted.znode, ZNODE_HEAD + wanted.size)
+    end = <const char *>&wanted.znode.data
+    prefetch_all(end, wanted.znode.path + wanted.size - end)
     return True
 
 
@@ -115,6 +118,7 @@ cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
         for i in range(count):
             znode = wanted[i].znode
             if is_found(&wanted[i]):
+                prefetch(znode)
                 data = <const char *>arena_see(a, peek32(&znode.data), 1)
                 if data != NULL:
                     prefetch_all(data, peek32(&znode.data_size))
