@@ -145,7 +145,7 @@ class Nemesis:
         for a number that two speak for."""
         world = self._world
         voters = world.draw.voters
-        lossy = {*world.lossy, host.node_id}
+        lossy = {*world.lossy, *world.never_sound(), host.node_id}
         is_one = host.node_id not in world.twins
         return is_one and host.node_id <= voters and 2 * len(lossy) < voters and world.leader() is not None
 

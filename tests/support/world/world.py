@@ -338,6 +338,10 @@ class Simulation:
         host.wipe()
         self.heap.after(1_000, host.start)
 
+    def never_sound(self) -> list[int]:
+        """Voters whose directories do not count yet.  A founder that is stopped with a block and without its last echo rejoins."""
+        return [node_id for node_id, host in self.hosts.items() if node_id <= self.draw.voters and host.uid not in self._sound]
+
     def starts(self, host: Host) -> None:
         """A node is up again with what its disk had: if it was sound, and its disk has lost nothing, it still is."""
         assert host.core is not None
