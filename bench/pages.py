@@ -105,7 +105,7 @@ def content(results: Results) -> dict[str, Any]:
         "pictures": pictures,
         "missing": missing,
         "runs": runs,
-        "commits": sorted({run.commit for run in runs.values()}),
+        "commits": {run.commit: sorted(name for name in runs if runs[name].commit == run.commit) for run in runs.values()},
         "small": sorted(name for name, run in runs.items() if run.scale != 1.0),
         "broken": sorted(name for name, run in runs.items() if not run.is_whole),
         "tables": {name: table_of(found) for name in results.scenarios if (found := results.find(name))},
