@@ -56,7 +56,7 @@ $(VENV)/.deps: requirements/dev.txt
 	@touch $@
 
 $(VENV)/.built: setup.py $(SOURCES) $(VENV)/.deps
-	FASTZK_BUILD_TESTS=1 $(BIN)/python setup.py -q build_ext --inplace --build-lib build/inplace -j $(FASTZK_BUILD_JOBS)
+	FASTZK_BUILD_TESTS=1 $(BIN)/python setup.py -q build_ext --inplace --build-lib build/inplace
 	echo $(CURDIR)/tests > $$($(BIN)/python -c 'import site; print(site.getsitepackages()[0])')/fastzk-tests.pth
 	@touch $@
 

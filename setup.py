@@ -2,6 +2,8 @@
 beside it.  Such a module is plain Python, and runs as such where it is not built (tests that break a rule on purpose do that);
 the .pxd tells the compiler its types.
 
+FASTZK_BUILD_JOBS is how many are compiled at a time: one for each core, four at most, if it is not set.
+
 FASTZK_BUILD_TESTS=1 builds those of tests/support, too, which no installation needs: `make build` has it.
 
 FASTZK_BUILD chooses the mode (run `make clean` when changing it):
@@ -21,6 +23,8 @@ SOURCE = Path("src")
 TESTS = Path("tests")
 SHARED = "fastzk._shared"  # what Cython would put into each module anew, memory views above all: a quarter of all C
 MODE = os.environ.get("FASTZK_BUILD", "release")
+# A container may see all cores of its host, and have memory for few compilers.
+JOBS = int(os.environ.get("FASTZK_BUILD_JOBS", min(os.cpu_count() or 1, 4)))
 WITH_TESTS = bool(os.environ.get("FASTZK_BUILD_TESTS"))
 FLAGS = {
     "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition"],
@@ -63,7 +67,7 @@ def translated(paths: list[Path], directives: dict[str, object], flags: list[str
         extensions(paths, flags),
         build_dir="build/cython",
         include_path=[str(SOURCE), str(TESTS)],
-        nthreads=int(os.environ.get("FASTZK_BUILD_JOBS", os.cpu_count() or 1)),
+        nthreads=JOBS,
         emit_linenums=CHECKED,
         compiler_directives=directives,
         shared_utility_qualified_name=SHARED,
@@ -83,4 +87,4 @@ def modules() -> list[Extension]:
 # Cython's helpers are processes that import this file, where Python does not fork them.
 if __name__ == "__main__":
     places = {"": "src", "support": "tests/support"} if WITH_TESTS else {}
-    setup(ext_modules=[] if MODE == "none" else modules(), package_dir=places)
+    setup(ext_modules=[] if MODE == "none" else modules(), package_dir=places, options={"build_ext": {"parallel": JOBS}})
