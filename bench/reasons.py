@@ -8,17 +8,17 @@ REASONS = {
         "Three nodes, each of which logs and applies every write, share two cores and one disk with the load. For a fifth of "
         "the time the cores wait for the disk. Three fifths of the rest are the engines'; half of that is applying (some "
         "2,000 instructions for a setData, 3,300 for a create), the other half is there for each block of writes: copies between "
-        "sockets, the log and the tree, and turns of the engine in cold caches. Next: turns without Python objects; log files "
+        "sockets, the log and the tree, and the engine's loop in cold caches. Next: a loop without Python objects; log files "
         "that are written over under load that lasts, too."
     ),
     "mix": (
         "Both cores are busy: two fifths of their time are the engines', a quarter is the workers', a sixth the load's. Few writes "
-        "make a block here, so most of an engine's time is the block's and not the writes'. Next: turns without Python objects."
+        "make a block here, so most of an engine's time is the block's and not the writes'. Next: a loop without Python objects."
     ),
     "one write": (
         "A write passes through six threads of two nodes, and through ten of three where its client is a follower's. These "
-        "hand-overs and the syncs alone take half of its time; the other half are the turns of the engines, each of which finds "
-        "other processes' memory in the caches: a follower's runs through 170 KB of code for one write. Next: turns without "
+        "hand-overs and the syncs alone take half of its time; the other half are the engines' loops, each of which finds "
+        "other processes' memory in the caches: a follower's runs through 170 KB of code for one write. Next: a loop without "
         "Python objects, in code that stands together."
     ),
     "encryption": (
