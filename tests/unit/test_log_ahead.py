@@ -75,9 +75,8 @@ def test_no_zeros_are_begun_in_the_time_of_an_election(tmp_path: Path) -> None:
     append(writer, random, end, 1)
     with open(log.path(1), "rb") as file:
         size = os.fstat(file.fileno()).st_size
-        while os.fstat(file.fileno()).st_size == size and time.monotonic() < last_s + SECONDS:
-            time.sleep(0.001)
-    assert 0.09 < time.monotonic() - last_s < SECONDS
+        wait_for(lambda: os.fstat(file.fileno()).st_size > size, SECONDS, "zeros")
+    assert time.monotonic() - last_s > 0.09
     writer.close()
 
 
