@@ -42,7 +42,7 @@ while True:
         done = writer.take_done()
         if done is not None:
             print(done.last_index, len(log.segments), flush=True)
-    select.select([], [], [], 0.05 if rests else 0)
+    select.select([], [], [], 0.15 if rests else 0)    # zeros begin after 0.1 s
 """
 
 
