@@ -18,7 +18,7 @@ from fastzk.storage.segments import scan
 from fastzk.testing.ensemble import wait_for
 from support.chaos.lossy import LossyDisk, ShimUnavailable
 
-pytestmark = [pytest.mark.process, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.process, pytest.mark.timeout(120)]
 
 KILLS = 12
 SEGMENT = 512 << 10
