@@ -44,9 +44,8 @@ REASONS = {
         "pyzmq alone hands over its bytes. Next: a receiving thread that stays away while calls follow each other closely."
     ),
     "counter": (
-        "A contended step is two writes, three reads and an event, where the floor's is one write. Both cores are busy: two fifths "
-        "of their time are the nodes', as much is that of sixteen clients in one interpreter. Next: an addition that the nodes "
-        "do themselves."
+        "A contended step is two writes, three reads and an event, where the floor's is one write. Sixteen clients share one "
+        "interpreter, and mostly wait for its lock. Next: an addition that the nodes do themselves."
     ),
     "memory": (
         "A znode with a path of 20 characters and 100 bytes of data takes 226 bytes of the arena: 112 for itself, 104 for its "
