@@ -136,19 +136,19 @@ def test_a_page_that_is_read_while_it_is_changed_is_the_page_of_the_pin() -> Non
     block = tree.alloc(arena, 4 << 20)
     first, end = (block * 8 + PAGE - 1) // PAGE, (block * 8 + (4 << 20)) // PAGE
     inside.fill_pages(arena, first, end, 0)
-    pages_read = 0
-    for value in range(1, 200):
+    pages_read = value = 0
+    while value < 200 or pages_read < 100_000:  # a reader that finds no core free may miss a round
+        before, value = value % 256, value + 1
         arena.pin()
         reader = inside.PinReader(arena)
-        thread = threading.Thread(target=reader.run, args=(first, end, value - 1))
+        thread = threading.Thread(target=reader.run, args=(first, end, before))
         thread.start()
-        inside.fill_pages(arena, first, end, value)
+        inside.fill_pages(arena, first, end, value % 256)
         reader.stop()
         thread.join()
         assert reader.wrong == 0
         pages_read += reader.read
         arena.unpin()
-    assert pages_read > 100_000
 
 
 def test_every_page_is_copied_once_at_most_and_before_its_first_change() -> None:
