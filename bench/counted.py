@@ -212,6 +212,16 @@ def applied(op: int, bodies: Callable[[Bench, int], list[bytes]]) -> Row:
     return row
 
 
+def between_writes(bench: Bench, count: int) -> Iterator[Work]:
+    """getData that a worker has handed over: the engine keeps them until the write before them is applied, and answers them."""
+    block = bench.sealed(bench.entries(SET_DATA, values(bench, 1)))
+    behind = bench.serial << 32
+    reads = b"".join(make_entry(GET_DATA, path(n) + b"\0", SESSION_ID, behind, n + 1, NODE_ID, WRITING) for n in range(count))
+    yield lambda: (bench.machine.read(reads), bench.machine.apply(block))
+    assert bench.machine.take_items(WRITING).count(VALUE) == count
+    bench.on_message()
+
+
 def logged(bench: Bench, count: int) -> Iterator[Work]:
     """The block of these entries: copied, walked through, and its checksum; what the log writes as it is."""
     entries = b"".join(bench.entries(SET_DATA, values(bench, count)))
@@ -237,6 +247,7 @@ ROWS: dict[str, Row] = {
     "watch fired": fired,
     "setData applied": applied(SET_DATA, values),
     "create applied": applied(CREATE, creations),
+    "getData between writes, in the engine": between_writes,
     "entry sealed into a block": logged,
     "entry of a block checked": checked,
 }

@@ -246,6 +246,20 @@ def test_reads_that_were_handed_over(story: Story) -> None:
             story.machine.read(wrong)
 
 
+def test_reads_of_any_length_and_number_wait_for_their_write(story: Story) -> None:
+    """The room of a short one is used again, that of so many at most."""
+    paths = [b"/" + b"p" * size for size in (1, 150, 185, 186, 187, 188, 195, 2, 3000)]
+    for path in paths:
+        story.create(path, path)
+    for count in (20, 6000, 7, 6000):
+        asked = [paths[(count + number) % len(paths)] for number in range(count)]
+        story.machine.read(b"".join(entry(GET_DATA, packed(path) + b"\0", (story.serial + 1) << 32) for path in asked))
+        assert story.machine.take_items(WORKER) == b""
+        result, *answers = story.write(SYNC, packed(b"/"))
+        assert result.kind == items.RESULT
+        assert [item.body[:-68] for item in answers] == [packed(path) for path in asked]
+
+
 def test_a_read_that_always_loses_is_given_up(story: Story) -> None:
     (sequence,) = struct.unpack_from("<Q", story.region, SEQUENCE_AT)
     struct.pack_into("<Q", story.region, SEQUENCE_AT, sequence + 1)  # the writer is inside, and stays

@@ -122,6 +122,16 @@ def test_damage_behind_the_checksum_is_named(offset: int, form: str, value: int,
     assert caught.value.reason == reason
 
 
+@pytest.mark.parametrize("body_size", range(17))
+def test_each_byte_behind_a_body_must_be_zero_and_none_of_the_body(body_size: int) -> None:
+    entry = make_entry(CREATE, b"\xff" * body_size, serial=1, connection=0xFFFFFFFF)
+    assert count_entries(entry) == 1
+    for at in range(ENTRY_HEAD.size + body_size, len(entry)):
+        for value in (0x01, 0x80):
+            with pytest.raises(ValueError, match="sizes"):
+                count_entries(with_field(entry, at, "<B", value))
+
+
 def test_seal_refuses() -> None:
     with pytest.raises(ValueError, match="not 2 entries"):
         seal([WRITE], 2, 1, 1, 0, 0)

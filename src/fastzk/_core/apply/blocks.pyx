@@ -35,7 +35,7 @@ from fastzk._core.memory.layout cimport (
     item_t,
     padded8,
 )
-from libc.stdint cimport UINT32_MAX, int32_t, uint16_t, uint32_t, uint64_t
+from libc.stdint cimport UINT32_MAX, UINT64_MAX, int32_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
 
@@ -68,16 +68,16 @@ class BlockDamaged(ValueError):
 
 cdef const entry_t *entry_see(const char *at, const char *end) noexcept nogil:
     cdef const entry_t *entry = <const entry_t *>at
-    cdef size_t used
+    cdef uint64_t last
+    cdef size_t padding
     if end - at < <Py_ssize_t>sizeof(entry_t) or entry.size > <size_t>(end - at):
         return NULL
     if entry.size != padded8(sizeof(entry_t) + <size_t>entry.body_size):
         return NULL
-    used = sizeof(entry_t) + entry.body_size
-    while used < entry.size:
-        if at[used] != 0:
-            return NULL
-        used += 1
+    padding = entry.size - sizeof(entry_t) - entry.body_size
+    memcpy(&last, at + entry.size - sizeof(last), sizeof(last))
+    if last & ~(UINT64_MAX >> 8 * padding):         # little-endian: the last bytes are the high ones
+        return NULL
     return entry
 
 

@@ -287,25 +287,21 @@ cdef class Machine:
 
         Raises ValueError when the bytes are not entries of reads; what stands before the bad one is answered.
         """
-        cdef const unsigned char[::1] view = entries
-        cdef const char *at
-        cdef const char *end
+        cdef bytes held = entries if type(entries) is bytes else bytes(memoryview(entries))     # begins at a multiple of 8
+        cdef const char *at = PyBytes_AS_STRING(held)
+        cdef const char *end = at + PyBytes_GET_SIZE(held)
         cdef const entry_t *entry
-        if view.shape[0] == 0:
-            return
-        if <size_t>&view[0] & 7:
-            view = bytes(view)
-        at = <const char *>&view[0]
-        end = at + view.shape[0]
-        while at < end:
-            entry = entry_see(at, end)
-            if entry is NULL or (operation_kind(entry.op) != OPERATION_READ and entry.op != OPCODE_SYNC):
-                raise ValueError("not entries of reads")
-            if entry.op == OPCODE_SYNC:
-                self.newest_sync = self.waiting.question
-            with nogil:
+        with nogil:
+            while at < end:
+                entry = entry_see(at, end)
+                if entry is NULL or (operation_kind(entry.op) != OPERATION_READ and entry.op != OPCODE_SYNC):
+                    break
+                if entry.op == OPCODE_SYNC:
+                    self.newest_sync = self.waiting.question
                 waiting_take(&self.waiting, &self.arena.arena, &self.out, entry)
-            at += entry.size
+                at += entry.size
+        if at < end:
+            raise ValueError("not entries of reads")
 
     def begin_questions(self, uint64_t life) -> None:
         """Numbers them from this on, which no other process of this node has."""

@@ -21,6 +21,8 @@ from libc.stdint cimport uint64_t
 
 cdef enum:
     WAITING_BUCKETS = 256
+    WAITING_USUAL = 256         # bytes of a read that waits, with a path of up to some 150: such room is used again
+    WAITING_SPARE_MAX = 4096    # so many are kept for that
 
 
 cdef struct waiting_read_t:
@@ -34,6 +36,8 @@ cdef struct waiting_reads_t:
     uint64_t question           # the next one to the ensemble: for the syncs that come until it is asked
     uint64_t answered           # syncs of questions up to this one wait for nothing more
     buffer_t syncs              # (question, session id) of each that has come and is not known to be answered, oldest first
+    waiting_read_t *spare       # of WAITING_USUAL bytes each; the one that was used last is the first, and still in the cache
+    uint64_t spare_count
     waiting_read_t *first[WAITING_BUCKETS]      # by session, in the order in which they came
     waiting_read_t *last[WAITING_BUCKETS]
 

@@ -44,7 +44,28 @@ cdef inline const session_t *session_of(arena_t *a, uint64_t session_id) noexcep
     return <const session_t *>arena_own(a, ref) if ref else NULL
 
 
-cdef waiting_read_t *first_of(waiting_reads_t *waiting, uint64_t session_id, waiting_read_t **before) noexcept nogil:
+cdef inline waiting_read_t *room_for(waiting_reads_t *waiting, const entry_t *entry) noexcept nogil:
+    cdef size_t size = sizeof(waiting_read_t) + entry.size
+    cdef waiting_read_t *read = waiting.spare
+    if read != NULL and size <= WAITING_USUAL:
+        waiting.spare = read.next
+        waiting.spare_count -= 1
+        return read
+    read = <waiting_read_t *>malloc(max(size, <size_t>WAITING_USUAL))
+    FZ_ASSERT(read != NULL)
+    return read
+
+
+cdef inline void give_back(waiting_reads_t *waiting, waiting_read_t *read) noexcept nogil:
+    if sizeof(waiting_read_t) + entry_of(read).size > WAITING_USUAL or waiting.spare_count == WAITING_SPARE_MAX:
+        free(read)
+    else:
+        read.next = waiting.spare
+        waiting.spare = read
+        waiting.spare_count += 1
+
+
+cdef inline waiting_read_t *first_of(waiting_reads_t *waiting, uint64_t session_id, waiting_read_t **before) noexcept nogil:
     """The read of a session that has come first, and what stands before it in its bucket."""
     cdef waiting_read_t *read = waiting.first[bucket_of(session_id)]
     before[0] = NULL
@@ -76,8 +97,7 @@ cdef void waiting_take(waiting_reads_t *waiting, arena_t *a, outbox_t *out, cons
             and (waiting.count == 0 or first_of(waiting, entry.session_id, &read) == NULL)):
         answer(a, out, entry)
         return
-    read = <waiting_read_t *>malloc(sizeof(waiting_read_t) + entry.size)
-    FZ_ASSERT(read != NULL)
+    read = room_for(waiting, entry)
     memcpy(read + 1, entry, entry.size)
     read.next = NULL
     read.question = 0
@@ -104,7 +124,7 @@ cdef void answer_due(waiting_reads_t *waiting, arena_t *a, outbox_t *out, uint64
             return
         take_out(waiting, before, read)
         answer(a, out, entry_of(read))
-        free(read)
+        give_back(waiting, read)
 
 
 cdef void waiting_before(waiting_reads_t *waiting, arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil:
@@ -120,6 +140,8 @@ cdef void waiting_after(waiting_reads_t *waiting, arena_t *a, outbox_t *out, con
     """Whoever asked for what waits is gone when the session is over, or speaks through another connection since this entry: an
     attach may also be an old one's repeat, which changes nothing, or one for a session that only a worker knows: it is refused."""
     cdef const session_t *session
+    if waiting.first[bucket_of(entry.session_id)] == NULL:
+        return
     if entry.node_id != out.node_id and entry.op != OPCODE_CLOSE_SESSION and entry.op != OPCODE_ATTACH_SESSION:
         return
     session = session_of(a, entry.session_id)
@@ -150,7 +172,7 @@ cdef void drop(waiting_reads_t *waiting, uint64_t session_id) noexcept nogil:
         if read == NULL:
             return
         take_out(waiting, before, read)
-        free(read)
+        give_back(waiting, read)
 
 
 cdef void answer(arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil:
@@ -179,16 +201,20 @@ cdef void answer(arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil
     item_close(items, place)
 
 
-cdef void waiting_free(waiting_reads_t *waiting) noexcept nogil:
-    cdef waiting_read_t *read
+cdef void free_all(waiting_read_t *read) noexcept nogil:
     cdef waiting_read_t *following
+    while read != NULL:
+        following = read.next
+        free(read)
+        read = following
+
+
+cdef void waiting_free(waiting_reads_t *waiting) noexcept nogil:
     cdef int bucket
     for bucket in range(WAITING_BUCKETS):
-        read = waiting.first[bucket]
-        while read != NULL:
-            following = read.next
-            free(read)
-            read = following
+        free_all(waiting.first[bucket])
         waiting.first[bucket] = waiting.last[bucket] = NULL
+    free_all(waiting.spare)
+    waiting.spare = NULL
     buffer_free(&waiting.syncs)
-    waiting.count = 0
+    waiting.count = waiting.spare_count = 0
