@@ -274,7 +274,8 @@ class _Recovery:
             elif reach == 0 and self.history:
                 self.losses.append(LogDamaged(self.log_path, 0, "is empty, though this node has been in use"))
             elif self.soundness and self.soundness.state is SoundState.NEW and reach > self.soundness.base_index:
-                self.losses.append(TextDamaged(self.soundness_file.path, "is an old copy: it says that the node is new"))
+                reason = "says that the node is new, though it has a log: it was stopped as its ensemble began, or is an old copy"
+                self.losses.append(TextDamaged(self.soundness_file.path, reason))
         epoch = max(end.last_zxid, self.found.end.last_zxid) >> 32
         if not self.is_vote_lost and self.epoch < epoch:
             reason = f"is an old copy: it is of epoch {self.epoch:#x}, and the node stored entries of epoch {epoch:#x}"
