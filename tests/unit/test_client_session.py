@@ -501,6 +501,19 @@ def test_close_without_a_connection_is_at_once() -> None:
     assert state.state is KeeperState.CLOSED
 
 
+@pytest.mark.parametrize(("start_s", "link_s"), [(4.5, 1.5), (0.3, limits.FIRST_LINK_S_MIN), (60.0, 10.0), (None, 10.0)])
+def test_silent_hosts_leave_the_last_one_its_turn_before_the_program_gives_up(start_s: float | None, link_s: float) -> None:
+    script = Script(hosts=3, timeout_s=30.0)
+    script.session.start_s = start_s
+    script.tick()
+    for _ in range(2):
+        assert script.session.deadline() == script.now + link_s
+        script.advance(link_s)
+        script.tick()
+    assert script.session.address == Address("h2", 2281)
+    assert script.session.deadline() == script.now + 10.0
+
+
 def test_a_member_that_has_never_served_is_soon_given_up() -> None:
     """Behind a proxy its address leads nowhere, and the session's time runs."""
     script = Script(hosts=1, timeout_s=9.0).connect()

@@ -3,6 +3,7 @@
 Method: the client's own thread, with a function that knows the names; a worker on loopback, and addresses where nobody is, or
 somebody who never answers."""
 
+import asyncio
 import queue
 import socket
 import threading
@@ -11,9 +12,12 @@ from contextlib import ExitStack
 from random import Random
 from typing import Any
 
+import pytest
+
 from fastzk import Client
 from fastzk.addresses import Address
 from fastzk.cli.gateway import Gateway
+from fastzk.client.aio import AsyncClient
 from fastzk.client.driver import Driver
 from fastzk.client.hosts import HostRing
 from fastzk.client.retry import Backoff
@@ -75,6 +79,24 @@ def test_a_name_server_that_is_slow_is_waited_for_by_nobody(engine: TinyEngine) 
         return [(socket.AF_INET, (host, port))]
 
     connect(session, resolver)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_two_silent_hosts_of_three_do_not_use_up_the_time_of_a_start(engine: TinyEngine, is_async: bool) -> None:
+    """As when a majority is gone for good.  By the session's time each of them would have ten seconds."""
+
+    async def start_async(client: AsyncClient) -> None:
+        async with client:
+            assert await client.exists("/")
+
+    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
+        hosts = [one.getsockname(), other.getsockname(), engine.native.getsockname()]
+        options = {"timeout": 30.0, "connect_timeout": 6.0, "randomize_hosts": False}
+        if is_async:
+            asyncio.run(start_async(AsyncClient(hosts, **options)))
+        else:
+            with Client(hosts, **options) as client:
+                assert client.exists("/")
 
 
 def test_a_number_is_no_name() -> None:

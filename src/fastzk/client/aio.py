@@ -78,7 +78,7 @@ class AsyncClient(AsyncCalls):
         on_state: InLoop[ClientState] = self.in_loop(lambda state: news.set())
         self.blocking.add_listener(on_state)
         try:
-            self.blocking.start_async()
+            self.blocking._begin(limit)
             async with asyncio.timeout(limit):
                 while not self.connected and not self.blocking._is_refused:
                     news.clear()

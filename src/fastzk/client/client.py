@@ -147,7 +147,7 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         """Connects, and waits until that is done.  Raises ClientTimeoutError after so many seconds (by default connect_timeout)."""
         limit = self.connect_timeout if timeout == AS_MADE else timeout
         ends = float("inf") if limit is None else time.monotonic() + limit
-        live = self.start_async()
+        live = self._begin(limit)
         while not live.wait(max(0.0, min(LOOK_S, ends - time.monotonic()))):
             if self._is_refused or time.monotonic() >= ends:
                 error = self._unreached(limit)
@@ -176,6 +176,10 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
 
     def start_async(self) -> threading.Event:
         """Begins to connect.  The event is set while a connection stands.  Does nothing when started already."""
+        return self._begin(None)
+
+    def _begin(self, start_s: float | None) -> threading.Event:
+        """The same, for somebody who waits so long."""
         self._check_process()
         if self._driver is not None and self._driver.is_over:
             self.stop()  # it was refused as who it said it is
@@ -185,6 +189,7 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
                 backoff = Backoff(limits.BACKOFF_FIRST_S, limits.BACKOFF_MAX_S, self._random)
                 client_id, self._first_client_id = self._first_client_id, None
                 self._session = self._make_session(ring, backoff, client_id)
+                self._session.start_s = start_s
                 self._driver = Driver(self._session, _weakly(self._on_state), tls=self._tls)
                 self._driver.start()
         return self._live

@@ -207,7 +207,7 @@ class Driver:
         self._link_attempt = session.attempt
         # In any order: an address that swallows all must not be the first each time.
         self._places = [numeric(each) for each in random.sample(lookup.places, len(lookup.places))]
-        self._place_s = max(session.connect_s / max(len(self._places), 1), limits.CONNECT_S_MIN)
+        self._place_s = max(session.link_s / max(len(self._places), 1), limits.CONNECT_S_MIN)
         if not self._places:
             session.on_lost(now, f"nobody knows the name {session.address.host} ({lookup.fault})")
 

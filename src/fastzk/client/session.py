@@ -123,6 +123,7 @@ class Session:
         # Times.  A link that is not OPEN by _open_by is given up; without one until _give_up_at, what waits fails.
         self._retry_at = now
         self._open_by = now
+        self.start_s: float | None = None  # how long the program waits for its first connection
         self._opened_at = now
         self._give_up_at = now + timeout_s
         self._close_by = now
@@ -263,10 +264,17 @@ class Session:
 
     @property
     def connect_s(self) -> float:
-        """How long a link may take to stand, and then the server to answer ConnectRequest."""
+        """How long a server may take to answer ConnectRequest."""
         if self._is_sent or self.hosts.is_trial:
             return limits.CONNECT_S_MIN
         return max(self._wanted_timeout_s / len(self.hosts), limits.CONNECT_S_MIN)
+
+    @property
+    def link_s(self) -> float:
+        """How long a link may take to stand.  Hosts that are silent leave the others their turn while the program still waits."""
+        if self.start_s is None or self.attempt >= len(self.hosts):
+            return self.connect_s
+        return min(self.connect_s, max(self.start_s / len(self.hosts), limits.FIRST_LINK_S_MIN))
 
     @property
     def _ping_s(self) -> float:
@@ -280,7 +288,7 @@ class Session:
         self.phase = Phase.OPENING
         self.attempt += 1
         self.address = self.hosts.take()
-        self._open_by = now + self.connect_s
+        self._open_by = now + self.link_s
 
     def _connect_request(self) -> records.ConnectRequest:
         timeout_ms = int(self._wanted_timeout_s * 1000)
