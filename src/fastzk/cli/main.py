@@ -1,5 +1,6 @@
 """The command `fastzk`.  program.py is what it does; this comes first, and imports nothing that takes time."""
 
+import gc
 import sys
 
 from fastzk.cli.interrupts import keep_interrupts
@@ -10,6 +11,9 @@ def main() -> int:
     """The entry point.  Returns the exit code."""
     hide_credentials(sys.argv)  # before others had time to look
     keep_interrupts()
+    gc.disable()  # what is imported stays to the end: to look for garbage in it takes a tenth of a command's time
     from fastzk.cli.program import run
 
+    gc.freeze()
+    gc.enable()
     return run()
