@@ -86,14 +86,16 @@ def run_shell(connection: Connection) -> None:
     """Until `quit` or Ctrl-D.  Raises ClientTimeoutError when no server answers at the start."""
     connection.is_shell = True
     click.echo(f"connected to {connection.server}; `help` lists the commands, Tab completes")
-    session: PromptSession[str] = PromptSession(history=kept_history(), completer=Words(connection), complete_while_typing=False)
+    history = kept_history()
+    session: PromptSession[str] | None = None
     while True:
         try:
+            session = session or PromptSession(history=history, completer=Words(connection), complete_while_typing=False)
             with patch_stdout():  # an event that comes while somebody types is printed above the line
                 line = session.prompt(f"{where(connection)}> ")
             if run_line(connection, line) is None:
                 return
         except KeyboardInterrupt:
-            continue
+            session = None  # it may have been half way out of its prompt, and would show each letter twice from now on
         except EOFError:
             return
