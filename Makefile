@@ -8,7 +8,7 @@ TEST_JOBS ?= 2
 PROCESS_TEST_JOBS ?= 4
 # Where they are, some by a fixture of tests/compat: each of those processes would take seconds to read all other files.
 # The longest come first, so that in the end nobody waits for one of them.
-PROCESS_TESTS = $(addprefix tests/process/test_,day.py pods.py command_line.py) tests/compat $$(grep -rl --include='test_*.py' 'mark\.process' tests)
+PROCESS_TESTS = tests/process/test_command_line.py tests/compat $$(grep -rl --include='test_*.py' 'mark\.process' tests)
 VENV := .venv
 BIN := $(VENV)/bin
 # What is compiled: every .pyx, and every .py with a .pxd beside it.
@@ -26,7 +26,7 @@ help:
 	@echo 'make build      .venv with fastzk-node, from the pinned dependencies'
 	@echo 'make demo       three nodes, two client protocols, the leader killed in mid-write, nothing lost'
 	@echo 'make test       every test that takes less than minutes'
-	@echo 'make thorough   more of the same tests: other versions of clients, more kinds of kills and damage, more simulated seeds'
+	@echo 'make thorough   more of the same tests: a day of operating, other clients, more kinds of kills and damage, more simulated seeds'
 	@echo 'make systems    Hadoop, Kafka, BookKeeper, MetaMQ, Curator, Codis, ClickHouse, Patroni, kazoo: on three nodes, whose leader is killed'
 	@echo '                meanwhile; and the clients of Node and asyncio that take long to install'
 	@echo 'make lint       ruff, mypy --strict, cython-lint'
@@ -73,7 +73,7 @@ test: build
 	$(BIN)/python -m pytest -q -m 'process and not long and not thorough' -n $(PROCESS_TEST_JOBS) --dist loadfile --no-loadscope-reorder \
 	    $(PROCESS_TESTS)
 
-# What is left out of make test since something there shows the like: some five minutes.
+# What is left out of make test since something there shows the like (tests/thorough.txt): a quarter of an hour.
 thorough: build
 	$(BIN)/python -m pytest -q -m 'thorough and not long' -n $(PROCESS_TEST_JOBS) --dist loadfile --no-loadscope-reorder
 

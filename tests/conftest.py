@@ -3,6 +3,7 @@
 Rule: real processes are tested on a real file system.  On tmpfs a sync costs nothing and a kill loses nothing, so that
 a pass there would mean nothing: such a test is skipped, and the summary says why."""
 
+import gc
 import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -12,6 +13,7 @@ from hypothesis import Phase, settings
 
 from fastzk.testing.ensemble import Ensemble, file_system_of
 from support import maven
+from support.thorough import THOROUGH
 
 BUILD = Path(__file__).parents[1] / "build"
 UNREAL = ("tmpfs", "ramfs", "overlay on tmpfs")
@@ -53,40 +55,16 @@ LONG = (
 )
 
 
-# What would make `make test` too long, and shows what others there show, too: parts of the names of tests with real processes.
-THOROUGH = (
-    "test_zkcli.py::test_every_command_prints_what_it_prints_with_zookeeper[3.8",
-    "test_zkcli.py::test_every_command_prints_what_it_prints_with_zookeeper[3.9-follower",
-    "test_zkcli_secured.py",
-    "test_command_zookeeper.py::test_quotas",
-    "test_command_zookeeper.py::test_an_old_server",
-    "test_command_shell.py::test_a_session_outlives_an_outage_of_its_servers[zookeeper",
-    "test_command_mirror.py::test_a_copy_is_kept_level[zk",
-    "test_client_cuts.py::test_a_connection_may_break_at_every_frame[nodes",
-    "test_client_cuts.py::test_connections_may_break_again_and_again[nodes",
-    "test_placement_process.py",
-    "test_async_kills.py",
-    "test_configuration_kills.py",
-    "test_counter_kills.py",
-    "test_group_kills.py",
-    "test_native_kills.py::test_writes_are_done_once_through_several_kills",
-    "test_tree_cache_kills.py",
-    "test_lock_kills.py::test_who_slept",
-    "test_chaos_process.py::test_an_ensemble_is_whole",
-    "test_chaos_process.py::test_disks_that_lie",
-    "test_chaos_process.py::test_a_full_disk",
-    "test_damage_process.py::test_a_member_whose_data_was_damaged_mends_itself[flip_beginning",
-    "test_damage_process.py::test_a_member_whose_data_was_damaged_mends_itself[flip_vote",
-    "test_damage_process.py::test_a_member_whose_data_was_damaged_mends_itself[remove_log",
-)
-
-
 @pytest.hookimpl(tryfirst=True)  # before tests are chosen by their marks
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
-        if any(part in item.nodeid for part in THOROUGH) and item.get_closest_marker("process"):
+        if item.nodeid.removeprefix("tests/").startswith(THOROUGH):
             item.add_marker("thorough")
     items.sort(key=lambda item: LONG.index(item.path.stem) if item.path.stem in LONG else len(LONG))
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # thousands of tests and their modules: each full collection in a test would go through them
 
 
 @pytest.fixture(scope="session")

@@ -21,7 +21,7 @@ from support.judging import judge
 from support.judging.__main__ import main
 from support.judging.wgl import Operation, Search, State
 
-HISTORIES = 10  # with each lie
+HISTORIES = [3, pytest.param(10, marks=pytest.mark.thorough)]  # with each lie
 SEEDS_MAX = 150
 CHANCE = (OpCode.CREATE, OpCode.DELETE, OpCode.SET_DATA, OpCode.GET_DATA)
 
@@ -34,8 +34,9 @@ def test_what_is_right_passes(seed: int, steps: int, clients: int, servers: int)
     assert not verdict.undecided, str(verdict)
 
 
+@pytest.mark.parametrize("histories", HISTORIES)
 @pytest.mark.parametrize(("lie", "checks"), LIES, ids=[lie.__name__ for lie, _ in LIES])
-def test_every_lie_is_found(lie: Lie, checks: set[str]) -> None:
+def test_every_lie_is_found(lie: Lie, checks: set[str], histories: int) -> None:
     told = 0
     for seed in range(SEEDS_MAX):
         history = World(seed).history
@@ -43,15 +44,16 @@ def test_every_lie_is_found(lie: Lie, checks: set[str]) -> None:
             told += 1
             verdict = judge(history, has_wgl=False)
             assert checks & verdict.found.keys(), f"seed {seed}: {lie.__doc__} {verdict}"
-        if told == HISTORIES:
+        if told == histories:
             return
     assert told >= 3, "hardly a history has a place for this lie"
 
 
-def test_a_lie_that_no_zxid_tells_is_found_by_search() -> None:
+@pytest.mark.parametrize("seeds", [SEEDS_MAX // 5, pytest.param(SEEDS_MAX, marks=pytest.mark.thorough)])
+def test_a_lie_that_no_zxid_tells_is_found_by_search(seeds: int) -> None:
     """A set is answered with a version that it cannot have made."""
     told = 0
-    for seed in range(SEEDS_MAX):
+    for seed in range(seeds):
         history = World(seed).history
         plain = [each for each in answered(history, OpCode.SET_DATA) if each.body[4:6] in (b"/p", b"/q")]
         if plain:
@@ -61,7 +63,7 @@ def test_a_lie_that_no_zxid_tells_is_found_by_search() -> None:
             request.reply = request.reply[:32] + version.to_bytes(4, "big") + request.reply[36:]
             verdict = judge(history)
             assert "WGL" in verdict.found, f"seed {seed}: {verdict}"
-    assert told >= HISTORIES
+    assert told >= 10
 
 
 # ---- runs that prove nothing

@@ -1,7 +1,7 @@
 """Goal: whole nodes keep what they promise (C1 to C15) in worlds that break in every way we could think of.
 
 Method: each seed draws a world and its faults, runs production nodes in it below the sockets, with clients that speak ZooKeeper's
-protocol, and holds every block and every answer against the model (fastzk/testing/world).  Some hundred seeds run in make test,
+protocol, and holds every block and every answer against the model (fastzk/testing/world).  Some dozen seeds run in make test,
 of 5,000 events each instead of 20,000, and more in make thorough; `python tools/sim.py` runs fresh ones.  That the checks can fail
 is shown by the bug zoo: test_world_zoo.py."""
 
@@ -48,17 +48,18 @@ def test_no_seed_breaks_a_promise(first: int) -> None:
         assert simulation.judge.last_index > 0, f"seed {seed} commits nothing and so shows nothing"
 
 
-@pytest.mark.parametrize(("seed", "events"), past_seeds())
+@pytest.mark.parametrize(
+    ("seed", "events"), [pytest.param(*past, marks=[pytest.mark.thorough] if past[1] > 2 * EVENTS else []) for past in past_seeds()]
+)
 def test_what_a_seed_once_found_stays_mended(seed: int, events: int) -> None:
     Simulation(seed, events=events).run()
 
 
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.thorough) for seed in range(1, SEEDS_OF_EACH))])
 @pytest.mark.parametrize("hardship", HARDSHIPS)
-def test_what_lasts_breaks_no_promise(hardship: str) -> None:
+def test_what_lasts_breaks_no_promise(hardship: str, seed: int) -> None:
     """Each of them broke one once: tools/sim.py --hardship NAME runs more."""
-    for seed in range(SEEDS_OF_EACH):
-        simulation = Simulation(seed, events=EVENTS, change=only(hardship, seed))
-        simulation.run()
+    Simulation(seed, events=EVENTS, change=only(hardship, seed)).run()
 
 
 @pytest.mark.parametrize("seed", range(4))

@@ -10,6 +10,8 @@ from pathlib import Path
 
 from each_file import of_each
 
+from support.thorough import THOROUGH
+
 ROOT = Path(__file__).parents[2]
 LINES_MAX = 600
 FUNCTION_LINES_MAX = 70
@@ -143,3 +145,10 @@ def test_every_test_module_has_a_name_of_its_own() -> None:
     """pytest imports test modules by their bare names: two of one name and one of them is never run."""
     names = [path.name for path in TESTS if path.name != "conftest.py"]
     assert sorted(set(names)) == sorted(names)
+
+
+def test_what_is_left_to_make_thorough_is_there() -> None:
+    """A test that has got another name would be back in `make test`, and nobody be told."""
+    for line in THOROUGH:
+        path, _, test = line.partition("[")[0].partition("::")
+        assert f"def {test or 'test_'}" in (ROOT / "tests" / path).read_text(), line
