@@ -2,6 +2,7 @@
 
 Method: the installed program at a pseudo-terminal, at one real node that is killed and started again."""
 
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -94,6 +95,30 @@ def test_a_ctrl_c_at_any_moment_ends_what_begins(node: Ensemble, tmp_path: Path)
         terminal.expect(PROMPT)
         terminal.delaybeforesend = usual_s
         ask(terminal, "exists /zookeeper", "yes")
+
+
+INTERRUPTED_AT_THE_END_OF_A_LINE = """
+import signal
+from prompt_toolkit.output.vt100 import Vt100_Output
+from fastzk.cli.main import main
+
+def write_once(self, text, write=Vt100_Output.write):
+    write(self, text)
+    if text == "\\r\\n":
+        Vt100_Output.write = write
+        signal.raise_signal(signal.SIGINT)
+
+Vt100_Output.write = write_once
+main()
+"""
+
+
+def test_a_ctrl_c_as_the_prompt_ends_leaves_nothing_of_it(node: Ensemble, tmp_path: Path) -> None:
+    words = ["-c", INTERRUPTED_AT_THE_END_OF_A_LINE, "-s", node.native_hosts]
+    with pexpect.spawn(sys.executable, words, env=environment(tmp_path), encoding="utf-8", timeout=WAIT_S) as terminal:
+        terminal.expect(PROMPT)
+        ask(terminal, "ls", "")
+        ask(terminal, "exists /zookeeper", "exists /zookeeper\r\r\nyes")  # each letter once
 
 
 def test_commands_are_completed_done_again_and_moved_to_other_servers(node: Ensemble, tmp_path: Path) -> None:
