@@ -7,6 +7,7 @@ How it works: each node is a session (setsid) of its own, so all its processes c
 whatever they did.  What a node is and how far it is come from its four-letter words; srvr's `Mode:` means it serves."""
 
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -50,14 +51,27 @@ def wait_for(condition: Callable[[], T], seconds: float, what: str) -> T:
 _port_number = itertools.count()
 
 
+@functools.cache
+def _part_of(pid: int) -> int:
+    """The part of the ports that this process has for as long as it lives; it shares one only when all are taken.
+
+    Who has one has a socket of its name, which is in no directory, and which the kernel takes back."""
+    for part in range(pid, pid + PORT_PARTS):
+        with socket.socket(socket.AF_UNIX) as claim, contextlib.suppress(OSError):
+            claim.bind(f"\0fastzk-ports-{part % PORT_PARTS}")
+            claim.detach()
+            return part % PORT_PARTS
+    return pid % PORT_PARTS
+
+
 def free_ports(count: int) -> list[int]:
     """Ports of loopback that nobody has, below those that the kernel gives to outgoing connections.
 
-    Processes that were begun one after the other take them from different parts, in order: one that is free may be meant for a node
-    that is down for a moment, or begins a moment later."""
+    Each process takes them from a part of its own, in order: one that is free may be meant for a node that is down for a moment, or
+    begins a moment later."""
     below = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
     part = (below - PORT_MIN) // PORT_PARTS
-    first = PORT_MIN + os.getpid() % PORT_PARTS * part
+    first = PORT_MIN + _part_of(os.getpid()) * part
     with contextlib.ExitStack() as held:
         ports: list[int] = []
         while len(ports) < count:
