@@ -52,7 +52,7 @@ help:
 
 $(VENV)/.deps: requirements/dev.txt
 	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --requirement requirements/dev.txt
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --requirement requirements/dev.txt
 	@touch $@
 
 $(VENV)/.built: setup.py $(SOURCES) $(VENV)/.deps
