@@ -59,7 +59,6 @@ with Client(sys.argv[1], timeout={SESSION_S}) as client:
 LEADER = f"""
 import sys, time
 from fastzk import Client
-from fastzk.errors import ConnectionLoss
 from fastzk.recipes import Election, LockLostError
 with Client(sys.argv[1], timeout={SESSION_S}) as client:
     election = Election(client, "/leader")
@@ -74,8 +73,6 @@ with Client(sys.argv[1], timeout={SESSION_S}) as client:
                 leader.set("/state", b"of the first")
             except LockLostError:
                 refused += 1
-            except ConnectionLoss:
-                pass  # the write that it was stopped in has waited for longer than a session lives
     try:
         election.run(serve)
     except LockLostError as loss:

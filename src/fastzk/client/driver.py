@@ -31,7 +31,7 @@ from fastzk.client._caller_io import MONITOR, CallerIo
 from fastzk.client.call import Answer, Fired, StateChange
 from fastzk.client.following import Following
 from fastzk.client.server_connection import Link
-from fastzk.client.session import Phase, Session
+from fastzk.client.session import FAREWELL, Phase, Session
 from fastzk.defs import KeeperState
 from fastzk.transport.lookup import Lookup, Resolver, numeric, resolve
 
@@ -178,7 +178,8 @@ class Driver:
         # After the news: what came in before the connection ended must not be lost with it.
         while messages := self.lane.receive():
             for message in messages:
-                session.on_message(message, now)
+                # The process may have stood still since the turn began: the time to find another server counts from here.
+                session.on_message(message, time.monotonic() if message == FAREWELL else now)
                 self._deliver()  # before anything that follows it
         if fault is not None:
             self._lose_link(now, fault)
