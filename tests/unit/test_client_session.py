@@ -514,6 +514,15 @@ def test_silent_hosts_leave_the_last_one_its_turn_before_the_program_gives_up(st
     assert script.session.deadline() == script.now + 10.0
 
 
+def test_a_farewell_says_nothing_of_how_long_the_session_lives() -> None:
+    """Who wakes up from a stop may read one that is as old as the end of his session."""
+    script = Script().connect()
+    heard_at = script.session.heard_at
+    script.session.on_message(FAREWELL, script.now + 60)
+    assert script.session.phase is Phase.IDLE
+    assert script.session.heard_at == heard_at
+
+
 def test_a_member_that_has_never_served_is_soon_given_up() -> None:
     """Behind a proxy its address leads nowhere, and the session's time runs."""
     script = Script(hosts=1, timeout_s=9.0).connect()

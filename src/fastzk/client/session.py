@@ -229,10 +229,10 @@ class Session:
         """A message came in over the link of this attempt."""
         if self.phase not in _HEARING:
             return
-        self.flow.heard_at = now
         if message == FAREWELL:
             self._lose(now, "the server ended the connection")
             return
+        self.flow.heard_at = now
         try:
             at = 0
             while at < len(message) and self.phase in _HEARING:
