@@ -41,8 +41,11 @@ BOTH = {"language_level": 3, "binding": True, "embedsignature": True, "freethrea
 COMPILED = {**BOTH, "wraparound": False, "cdivision": True, "boundscheck": CHECKED, "initializedcheck": CHECKED}
 # What is also run as Python must mean the same here; what an `int` is in C the .pxd says, not the annotation.
 PYTHON = {**BOTH, "annotation_typing": False, "infer_types": True}
-# It runs once per turn, when others have used the caches: small is fast.  The warnings are of what Cython makes of Python's `==`.
-SMALL = ["-Os", "-Wno-sign-compare", "-Wno-array-bounds", "-Wno-stringop-overread"] if MODE == "release" else ["-Wno-sign-compare"]
+# It runs once per turn, when others have used the caches: no loop unrolled, no padding.  (-Os is smaller, and slower: it jumps over
+# each check.)  The warnings are of what Cython makes of Python's `==`.
+DENSE = ["-O2", "-fno-align-jumps", "-fno-align-labels", "-fno-align-loops", "-Wno-array-bounds", "-Wno-stringop-overread"]
+OF_PYTHON = ["-Wno-sign-compare", *(DENSE if MODE == "release" else [])]
+COLD_ERRORS = SOURCE / "fastzk" / "_core" / "cold_errors.h"
 
 
 def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
@@ -63,7 +66,7 @@ def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
 
 def translated(paths: list[Path], directives: dict[str, object], flags: list[str]) -> list[Extension]:
     """Their extensions, with the C that Cython makes of them."""
-    return cythonize(
+    made = cythonize(
         extensions(paths, flags),
         build_dir="build/cython",
         include_path=[str(SOURCE), str(TESTS)],
@@ -72,6 +75,10 @@ def translated(paths: list[Path], directives: dict[str, object], flags: list[str
         compiler_directives=directives,
         shared_utility_qualified_name=SHARED,
     )
+    for extension in made:
+        if b"static void __Pyx_AddTraceback(" in Path(extension.sources[0]).read_bytes():  # another Cython may do it otherwise
+            extension.extra_compile_args += ["-include", str(COLD_ERRORS)]
+    return made
 
 
 def modules() -> list[Extension]:
@@ -81,7 +88,7 @@ def modules() -> list[Extension]:
     compiled = sorted(SOURCE.rglob("*.pyx"))
     if WITH_TESTS:
         compiled += sorted(TESTS.rglob("*.pyx"))
-    return shared + translated(compiled, COMPILED, []) + translated(typed, PYTHON, SMALL)
+    return shared + translated(compiled, COMPILED, []) + translated(typed, PYTHON, OF_PYTHON)
 
 
 # Cython's helpers are processes that import this file, where Python does not fork them.
