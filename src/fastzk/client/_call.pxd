@@ -29,6 +29,7 @@ cdef class Call:
     cdef bint is_watching
     cdef public int32_t xid         # under which it is sent, 0 before the first time
     cdef public int tries           # how often it was sent
+    cdef public double sent_at      # when that was last, or earlier
 
     # Larger than every server takes: why it failed is not in the error's number alone.
     cdef inline bint is_large(self) noexcept:

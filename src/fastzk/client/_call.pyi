@@ -19,6 +19,7 @@ class Call:
     is_own: bool
     xid: int
     tries: int
+    sent_at: float
     def __init__(
         self,
         op: int,

@@ -391,13 +391,12 @@ cdef class CallerIo(Waiting):
                 return 0
             self.unsent = None
         while self.is_open and self.flow.queue:
-            message = self.flow.encode(b"", False)
+            message = self.flow.encode(b"", False, monotonic_s())
             if message is None:
                 call = self.flow.queue[0]
                 if call.removes is not None:
                     self.wake()
                 break
-            self.flow.sent_at = monotonic_s()
             if self.flow.tap is not None:
                 self.flow.tap.sent(message)
             if not self.put(message):

@@ -26,6 +26,8 @@ cdef class Pipeline:
     cdef public int request_bytes_max   # that the server in use takes, or the last one did
     cdef public double sent_at          # when something was sent last, and when something came
     cdef public double heard_at
+    # When the newest request that is answered was sent: a server has heard of us since.  An answer may be old when it is read.
+    cdef public double asked_at
     # Told of the messages that threads of callers send and receive (a test's), or None.
     cdef public object tap
 
@@ -34,7 +36,7 @@ cdef class Pipeline:
         return PyBytes_GET_SIZE(body) + REQUEST_HEADER_SIZE > self.request_bytes_max
     # The next message: `head`, and calls from the queue as far as they may leave now; None when that is nothing.  Of threads
     # other than the session's own with is_own False: it stops before what would run the interpreter.
-    cdef bytes encode(self, bytes head, bint is_own)
+    cdef bytes encode(self, bytes head, bint is_own, double now)
     cdef Py_ssize_t taken               # bytes that the last take() took, also when it raised
     # Takes replies from the front of a message; gives how many bytes.  Without `outcomes` the tokens, which are AsyncResults,
     # are completed at once.  With is_own False it stops before what would run the interpreter, the user's functions or ours.

@@ -119,9 +119,9 @@ cdef class Pipeline:
         return _BadArgumentsError(
             f"a request of {size} bytes; the server takes {self.request_bytes_max} (--max-request-bytes){more}")
 
-    def take_calls(self, bytes head not None):
+    def take_calls(self, bytes head not None, double now=0.0):
         """The next message: head, and the calls that may leave now; None when that is nothing."""
-        return self.encode(head, True)
+        return self.encode(head, True, now)
 
     def take_replies(self, bytes message not None, Py_ssize_t at, list outcomes not None):
         """Takes plain replies that stand in a message from a position on; gives the one behind them."""
@@ -131,7 +131,7 @@ cdef class Pipeline:
         """The same, completing results at once; gives the position behind those that were taken."""
         return self.take(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message), None, True)
 
-    cdef bytes encode(self, bytes head, bint is_own):
+    cdef bytes encode(self, bytes head, bint is_own, double now):
         cdef list chosen = []
         cdef Call call
         cdef Py_ssize_t size = 0
@@ -149,12 +149,14 @@ cdef class Pipeline:
             if not call.xid:
                 call.xid = self.xid = self.xid + 1 if self.xid < XID_MAX else 1
             call.tries += 1
+            call.sent_at = now
             self.pending.append(self.queue.popleft())
             chosen.append(call)
             size += PyBytes_GET_SIZE(call.body)
             room -= 1
         if not chosen and not head:
             return None
+        self.sent_at = now
         return _message(head, chosen, size)
 
     cdef Py_ssize_t take(self, const char *data, Py_ssize_t size, list outcomes, bint is_own) except -1:
@@ -210,6 +212,7 @@ cdef class Pipeline:
         self.pending.popleft()
         self.logged_count -= call.is_logged
         self.last_zxid = zxid
+        self.asked_at = max(self.asked_at, call.sent_at)
         if result is None:
             outcomes.append(_Answer(call, value, error, zxid))
         else:

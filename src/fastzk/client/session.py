@@ -98,7 +98,7 @@ class Session:
         self.watches = SessionWatches(chroot)
         # The calls, queued and sent, and what is known of their answers.  Calling threads use it, too: see CallerIo.
         self.flow = Pipeline(self.watches)
-        self.flow.sent_at = self.flow.heard_at = now
+        self.flow.sent_at = self.flow.heard_at = self.flow.asked_at = now
 
         self.hosts = hosts
         self.chroot = chroot
@@ -114,6 +114,7 @@ class Session:
         # Of the server in use: whether it does and we may ask it to; the largest request.
         self._remembers, self._takes = False, limits.FRAME_BYTES_MAX
         self._is_ping_due = False
+        self._pings: deque[float] = deque()  # when those were sent that are not answered
         # A server has sent us where we are going now; and whether our connection stood then, and the user believes that it does.
         self._is_sent = self._is_moving = False
         self._moves_failed = 0  # in a row
@@ -124,18 +125,16 @@ class Session:
         self._retry_at = now
         self._open_by = now
         self.start_s: float | None = None  # how long the program waits for its first connection
-        self._opened_at = now
+        self._greeted_at = self._opened_at = now
         self._give_up_at = now + timeout_s
         self._close_by = now
-        # When the last server that had our session was heard last.  What refuses us says nothing of the session.
-        self._left_at = now
 
     # ---- what the driver reads
 
     @property
     def heard_at(self) -> float:
-        """When a server that has our session was heard last: it lives for timeout_s from then, whatever happens."""
-        return self.flow.heard_at if self.phase is Phase.OPEN else self._left_at
+        """When a server that has our session has heard of us last, at the earliest: it lives for timeout_s from then."""
+        return self.flow.asked_at
 
     @property
     def last_zxid(self) -> int:
@@ -158,11 +157,11 @@ class Session:
         if self.phase is not Phase.OPEN:
             said, self._opening = self._opening, None
             return said
-        message = self.flow.take_calls(_PING if self._is_ping_due else b"")
+        if not self._is_ping_due:
+            return self.flow.take_calls(b"", now)
         self._is_ping_due = False
-        if message is not None:
-            self.flow.sent_at = now
-        return message
+        self._pings.append(now)
+        return self.flow.take_calls(_PING, now)
 
     def deadline(self) -> float | None:
         """When tick() must be called at the latest."""
@@ -216,6 +215,8 @@ class Session:
         """The link stands."""
         assert self.phase is Phase.OPENING, self.phase
         self.phase = Phase.GREETING
+        self._greeted_at = now
+        self._pings.clear()
         self._opening = frames.frame(self._connect_request().encode())
         self._open_by = self._move_by if self._is_moving else now + self.connect_s
 
@@ -311,6 +312,7 @@ class Session:
             raise ProtocolError(f"session {response.session_id:#x} instead of {self.session_id:#x}")
         self.session_id = response.session_id
         self.password = response.password
+        self.flow.asked_at = self._greeted_at
         self.timeout_s = response.timeout_ms / 1000
         self._remembers = self._can_repeat and response.protocol_version >= _REMEMBERS
         self._takes = response.request_bytes_max or limits.FRAME_BYTES_MAX
@@ -448,8 +450,6 @@ class Session:
         self._become_idle(now)
 
     def _become_idle(self, retry_at: float) -> None:
-        if self.phase is Phase.OPEN:
-            self._left_at = self.flow.heard_at
         self.phase = Phase.IDLE
         self.address = None
         self._retry_at = retry_at
@@ -493,6 +493,8 @@ class Session:
             self._outcomes += self.watches.on_event(records.WatcherEvent.decode(record, records.REPLY_HEADER_SIZE))
         elif header.xid != Xid.PING:
             raise ProtocolError(f"a reply to xid {header.xid}")
+        elif self._pings:  # else it says by itself that it is there, while a long request of ours arrives
+            self.flow.asked_at = max(self.flow.asked_at, self._pings.popleft())
 
     def _on_reply(self, header: records.ReplyHeader, record: bytes) -> None:
         pending = self.flow.pending
@@ -504,6 +506,7 @@ class Session:
                 raise ProtocolError(f"Z5: zxid {header.zxid:#x} after {self.last_zxid:#x}")
             self.flow.last_zxid = header.zxid
         call = pending.popleft()
+        self.flow.asked_at = max(self.flow.asked_at, call.sent_at)
         if call.is_logged:
             self.flow.logged_count -= 1
         value: Any = None
