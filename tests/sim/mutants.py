@@ -59,7 +59,7 @@ MUTANTS = (
         row="1, 2",
     ),
     Mutant(
-        6,
+        0,
         "the leader counts its own log before its disk has it",
         "leader.py",
         "matched[self._node_id] = self._log.synced_index",
@@ -98,7 +98,7 @@ MUTANTS = (
         row="3, 11",
     ),
     Mutant(
-        47,
+        13,
         "compares logs by length alone",
         "elector.py",
         "is_longer = (vote.last_epoch, vote.last_index) >= (self._log.last_epoch, self._log.last_index)",
@@ -113,7 +113,7 @@ MUTANTS = (
         "if index <= self._log.committed_index:",
     ),
     Mutant(
-        3,
+        10,
         "truncates whenever it takes something",
         "follower.py",
         "if self._log.epoch_at(entries.last_index) == entries.epoch:",
@@ -137,7 +137,7 @@ MUTANTS = (
         row="16",
     ),
     Mutant(
-        16,
+        3,
         "commits beyond what is known to match",
         "follower.py",
         "self._log.commit(min(message.committed_index, matched_index))",
@@ -145,14 +145,14 @@ MUTANTS = (
         row="4, 14",
     ),
     Mutant(
-        16,
+        51,
         "carries a match into the next epoch",
         "follower.py",
         'be another one."""\n        self._matched_index = 0',
         'be another one."""',
     ),
     Mutant(
-        31,
+        13,
         "takes ranges without looking at what precedes them",
         "follower.py",
         "return found == epoch\n",
@@ -174,7 +174,7 @@ MUTANTS = (
         "self._follow(max(self.epoch, 1), None)\n        self.role = Role.CANDIDATE",
     ),
     Mutant(
-        9,
+        2,
         "follows the leader of an epoch that is over",
         "peer.py",
         "if message.epoch < self.epoch:",
@@ -189,7 +189,7 @@ MUTANTS = (
         "self._truncate_after",
     ),
     Mutant(
-        30,
+        18,
         "lets a batch in before the entry that opens the epoch",
         "peer.py",
         "if self._leader is None or self._is_new_leader:",
@@ -217,7 +217,7 @@ MUTANTS = (
         "previous_index = progress.next_index - 1 if ranges else progress.match_index\n        previous_epoch",
     ),
     Mutant(
-        10,
+        3,
         "waits for what was lost on its way",
         "progress.py",
         "self._inflight.clear()\n        self.inflight_bytes = 0",
@@ -285,7 +285,7 @@ MUTANTS = (
         "return not self.is_replaced and",
     ),
     Mutant(
-        12,
+        5,
         "is sound before its disk holds why",
         "simulation.py",
         "if node.rejoined is None or peer.synced_index < node.rejoined[0]:",
@@ -320,7 +320,7 @@ MUTANTS = (
         "groups = [membership.old_voters or membership.voters]",
     ),
     Mutant(
-        25,
+        3,
         "takes both groups for one while it is joint",
         "quorum.py",
         "groups = [group for group in (membership.voters, membership.old_voters) if group]",
@@ -334,14 +334,14 @@ MUTANTS = (
         "return self.committed_membership\n",
     ),
     Mutant(
-        104,
+        34,
         "keeps a membership that was truncated",
         "log.py",
         "while self._memberships and self._memberships[-1][0] > index:",
         "while False:",
     ),
     Mutant(
-        12,
+        3,
         "begins a change before the last one is committed",
         "peer.py",
         "if self.membership_index > self.committed_index:\n            raise",
@@ -369,7 +369,7 @@ MUTANTS = (
         "            return False\n        return",
     ),
     Mutant(
-        13,
+        18,
         "forgets the membership that a snapshot covers",
         "log.py",
         "            self._base = self._memberships.pop(0)\n",
@@ -383,7 +383,7 @@ MUTANTS = (
         "is_mine = message.epoch <= self.epoch",
     ),
     Mutant(
-        43,
+        35,
         "never sees that a follower has its snapshot",
         "progress.py",
         "        self.is_behind = False\n        if self.is_probing:",
@@ -397,7 +397,7 @@ MUTANTS = (
         "                pass\n",
     ),
     Mutant(
-        26,
+        5,
         "gives way for as long as another asks",
         "elector.py",
         "if self._is_giving_way and self._silent_ticks >= self._courtesy_ticks:",
@@ -419,11 +419,32 @@ MUTANTS = (
         "",
     ),
     Mutant(
-        177,
+        31,
         "a log thread acknowledges what it is about to cut",
         "simulation.py",
         "not self.is_running(node) or node.disk.is_to_cut:",
         "not self.is_running(node):",
+    ),
+    Mutant(
+        3,
+        "a follower commits by itself what its disk does not have",
+        "follower.py",
+        "min(self._offered_index, self._matched_index, self._log.synced_index)",
+        "min(self._offered_index, self._matched_index)",
+    ),
+    Mutant(
+        38,
+        "a follower commits an older epoch's range by itself",
+        "follower.py",
+        " and self._log.epoch_at(index) == epoch:\n            self._log.commit(index)",
+        ":\n            self._log.commit(index)",
+    ),
+    Mutant(
+        3,
+        "lets a follower commit whose disk is not enough",
+        "leader.py",
+        "other not in self._partners or ",
+        "",
     ),
 )
 

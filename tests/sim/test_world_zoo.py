@@ -4,7 +4,8 @@ Method: the bug zoo (zoo.py), whose table in docs/internals/simulation.md says h
 fast ones of Python, each in a process of its own, and a look at whether all other pieces still fit.  `make zoo` hunts them all."""
 
 import pytest
-from zoo import ANIMALS, ROOT, Animal, first_seed, pieces
+from zoo import ROOT, first_seed, pieces
+from zoo_animals import ANIMALS, Animal
 from zoo_build import NAME, planted
 
 FAST = ("acks what is not synced", "takes handed over for synced", "does not sync its vote", "begins with an empty tree",

@@ -13,7 +13,7 @@ believed, and no arithmetic of quorums is borrowed.
 import zlib
 from collections.abc import Iterable
 
-from fastzk.raft.peer import AppendReply, Membership, Message, Peer, Range, TimeoutNow, Vote, VoteReply
+from fastzk.raft.peer import AppendReply, Membership, Message, Peer, Range, Synced, TimeoutNow, Vote, VoteReply
 from support.range_disk import RangeDisk
 
 
@@ -40,7 +40,7 @@ class RaftChecker:
         self._in_force: dict[int, tuple[int, int, Membership]] = {}
         # The membership that each peer was last seen to know.
         self._known: dict[int, Membership] = {}
-        # The epoch of every index that some leader has counted as committed.
+        # The epoch of every index that some node has counted as committed.
         self._counted: list[int] = [0]
         # The canonical history in order, and by last index: first zxid, epoch, checksum of the payload.
         self.committed: list[Range] = []
@@ -148,7 +148,7 @@ class RaftChecker:
                 self._grants.setdefault((message.epoch, receiver), set()).add(sender)
         else:
             ensure(epoch >= message.epoch, "Z2", f"node {sender} speaks in {message.epoch}, its disk has {epoch}")
-            if isinstance(message, AppendReply) and not message.is_rejected:
+            if (isinstance(message, AppendReply) and not message.is_rejected) or isinstance(message, Synced):
                 self._check_acknowledgement(sender, message, disk)
 
     def on_leader(self, node_id: int, peer: Peer) -> None:
@@ -173,7 +173,20 @@ class RaftChecker:
 
     def on_counted(self, node_id: int, peer: Peer) -> None:
         """A leader has just committed: a quorum's disks hold what it counted, and that is of its own epoch."""
-        index, membership = peer.committed_index, self._in_force[peer.epoch][2]
+        self._count(node_id, peer, self._in_force[peer.epoch][2])
+
+    def on_counted_by_follower(self, node_id: int, peer: Peer) -> None:
+        """The same of a follower, which has committed untold: by the members of that place in the log."""
+        index = peer.committed_index
+        if index < len(self._counted):
+            what = f"node {node_id} commits {index} of {peer.epoch_at(index)}, and another has committed something else"
+            ensure(self._counted[index] == peer.epoch_at(index), "Z3", what)
+            return
+        log = self._leader_logs[peer.epoch] + [peer.epoch] * index
+        self._count(node_id, peer, self._newest_in(log[: index + 1])[2])
+
+    def _count(self, node_id: int, peer: Peer, membership: Membership) -> None:
+        index = peer.committed_index
         epoch = peer.epoch_at(index)
         what = f"node {node_id} commits {index} of {epoch} in {peer.epoch}"
         ensure(epoch == peer.epoch, "5.4.2", what)
@@ -199,7 +212,7 @@ class RaftChecker:
             ensure(entries.first_index == last.last_index + 1, "Z3", f"{what}, canonical ends at {last.last_index}")
             ensure(entries.first_zxid > last.last_zxid, "Z1", f"{what}: {entries.first_zxid:#x} after {last.last_zxid:#x}")
         is_counted = entries.last_index < len(self._counted) and self._counted[entries.last_index] == entries.epoch
-        ensure(is_counted, "Z2", f"{what}, which no leader has counted")
+        ensure(is_counted, "Z2", f"{what}, which nobody has counted")
         self.committed.append(entries)
         self._commit_epochs.append(peer.epoch)
         self._canonical[entries.last_index] = identity
@@ -266,7 +279,7 @@ class RaftChecker:
         first = self._votes.setdefault((node_id, epoch), vote)
         ensure(first == vote, "Z2", f"node {node_id} votes for {first} and for {vote} in epoch {epoch}")
 
-    def _check_acknowledgement(self, sender: int, reply: AppendReply, disk: RangeDisk) -> None:
+    def _check_acknowledgement(self, sender: int, reply: AppendReply | Synced, disk: RangeDisk) -> None:
         # Its leader could count a later one, too, but nobody needs to think that through if none is sent.
         epoch = disk.hard_state[0]
         ensure(epoch == reply.epoch, "Z2", f"node {sender} acknowledges in epoch {reply.epoch}, and has gone on to {epoch}")

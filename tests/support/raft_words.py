@@ -1,6 +1,6 @@
 """Messages and ranges of the consensus in a few words: what a trace or a story shows."""
 
-from fastzk.raft.peer import Append, AppendReply, Membership, Message, Range, TimeoutNow, Vote
+from fastzk.raft.peer import Append, AppendReply, Membership, Message, Range, Synced, TimeoutNow, Vote
 
 
 def short(what: Message | Range) -> str:
@@ -15,6 +15,8 @@ def short(what: Message | Range) -> str:
     if isinstance(what, AppendReply):
         verdict = f"refuses {what.index}, hint {what.hint_index}@{what.hint_epoch}" if what.is_rejected else f"has {what.index}"
         return f"AppendReply {what.sender} e{what.epoch} {verdict} #{what.probe}{'' if what.is_sound else ' unsound'}"
+    if isinstance(what, Synced):
+        return f"Synced {what.sender} e{what.epoch} has {what.index}"
     if isinstance(what, TimeoutNow):
         return f"TimeoutNow {what.sender} e{what.epoch}"
     kind = "pre-vote" if what.is_pre else "vote"

@@ -40,6 +40,8 @@ class World:
     notice: float
     # Log threads acknowledge by themselves what they have synced while their node has nothing to do.
     tells_ahead: bool = False
+    # Leaders let followers commit by themselves.
+    tells_followers: bool = False
     # What changes the ensemble itself; see upheaval.py.  Spares are nodes that are not of it at first.
     spares: int = 0
     change: float = 0.0

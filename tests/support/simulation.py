@@ -25,6 +25,7 @@ from fastzk.raft.peer import (
     Range,
     Ready,
     Role,
+    Synced,
 )
 from support.checkers import RaftChecker, Violation, ensure
 from support.events import EventHeap, Trace
@@ -65,8 +66,8 @@ class SimNode:
         self.life = 0
         # Where the entry of its rejoining stands, once this incarnation has applied it: index and epoch.
         self.rejoined: tuple[int, int] | None = None
-        # What its log thread may tell the leader until the node has something to do, and whom.
-        self.prepared: tuple[int, AppendReply] | None = None
+        # What its log thread may tell another one until the node has something to do, and whom.
+        self.prepared: tuple[int, AppendReply | Synced] | None = None
         # The epoch that it leads, and how far it has committed in it.
         self.counted = (0, 0)
 
@@ -81,6 +82,8 @@ class Simulation:
         self.world = draw_world(Random(f"{seed}/world"))
         add_upheaval(self.world, Random(f"{seed}/upheaval of the world"))
         self.world.tells_ahead = Random(f"{seed}/log threads").random() < 0.5
+        self.world.tells_followers = Random(f"{seed}/leaders' log threads").random() < 0.5
+        self._offer_chance = Random(f"{seed}/offers")
         self._faults = Random(f"{seed}/faults")
         self._disk_chance = Random(f"{seed}/disk")
         self._client_chance = Random(f"{seed}/clients")
@@ -284,6 +287,18 @@ class Simulation:
             reply = node.peer.reply_ahead()
             if reply is not None and node.peer.leader_id is not None:
                 node.prepared = (node.peer.leader_id, reply)
+            if self.world.tells_followers and node.peer.is_leading():
+                self._offer(node, node.peer)
+
+    def _offer(self, node: SimNode, peer: Peer) -> None:
+        """A leader lets some node commit by itself: now if its disk has all, else when that has more."""
+        other = self._offer_chance.choice(list(self.nodes))
+        synced = peer.synced_ahead(other)
+        if synced is not None and peer.is_synced():
+            self.checker.on_send(node.node_id, other, synced)
+            self.network.send(node.node_id, other, synced)
+        elif synced is not None:
+            node.prepared = (other, synced)
 
     def _become_sound(self, node: SimNode, peer: Peer) -> None:
         """A node that has rejoined writes it down when its own disk holds the entry that says so."""
@@ -301,9 +316,11 @@ class Simulation:
         """The entry by which a node rejoins: nobody can have proposed it before this life of its disk began."""
         return b"rejoin %d %d" % (node.node_id, node.life)
 
-    def _note_commit(self, node: SimNode, peer: Peer) -> None:
-        """A leader that has just committed did so by counting."""
+    def _note_commit(self, node: SimNode, peer: Peer, before: int | None) -> None:
+        """A leader that has just committed did so by counting; so did a follower that was at `before`, and has not been told."""
         if peer.role is not Role.LEADER:
+            if before is not None and peer.committed_index > before:
+                self.checker.on_counted_by_follower(node.node_id, peer)
             return
         epoch, committed_index = node.counted
         if epoch == peer.epoch and peer.committed_index > committed_index:
@@ -364,8 +381,9 @@ class Simulation:
             return
         self.trace.line(f"{receiver} gets {short(message)}")
         self.checker.on_asked(receiver, node.peer, message)
+        before = node.peer.committed_index if isinstance(message, Synced) else None
         node.peer.step(message)
-        self._note_commit(node, node.peer)
+        self._note_commit(node, node.peer, before)
         self.plan_turn(node)
 
     def _notice_loss(self, node: SimNode, lost: int) -> None:
@@ -394,14 +412,14 @@ class Simulation:
         self._begin_sync(node)
 
     def _acknowledge(self, node: SimNode, report: Report) -> int:
-        """What a log thread tells the leader by itself, while its node has nothing to do: in which epoch, or -1."""
+        """What a log thread tells another node by itself, while its own has nothing to do: in which epoch, or -1."""
         if not self.world.tells_ahead or node.prepared is None or not self.is_running(node) or node.disk.is_to_cut:
             return -1
-        leader_id, reply = node.prepared
+        other, reply = node.prepared
         reply = replace(reply, index=min(reply.index, report[0]))
         self.trace.line(f"{node.node_id} says when it has synced {short(reply)}")
-        self.checker.on_send(node.node_id, leader_id, reply)
-        self.network.send(node.node_id, leader_id, reply)
+        self.checker.on_send(node.node_id, other, reply)
+        self.network.send(node.node_id, other, reply)
         return reply.epoch
 
     def _report(self, node: SimNode, incarnation: int, report: Report, told_epoch: int) -> None:
@@ -411,8 +429,9 @@ class Simulation:
             self.heap.after(node.resumes_us - self.heap.now_us, self._report, node, incarnation, report, told_epoch)
             return
         self.trace.line(f"{node.node_id} synced {report}")
+        before = node.peer.committed_index
         node.peer.synced(*report, is_told=told_epoch == node.peer.epoch)
-        self._note_commit(node, node.peer)
+        self._note_commit(node, node.peer, before)
         self.plan_turn(node)
 
     # The clients.

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from fastzk.raft.messages import AppendReply
+from fastzk.raft.messages import AppendReply, Synced
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogWriter, SegmentLog
 from fastzk.storage.segments import End
@@ -78,6 +78,18 @@ def test_the_leader_hears_it_and_the_engine_sleeps_on(pair: Pair, tmp_path: Path
     pair.send(pair.one, 2, b"behind")
     assert pair.receive(pair.two, 1) == [(1, [b"behind"])]
     assert pair.two.take_holes() == [], "the links' numbers go on"
+    writer.close()
+
+
+def test_an_engine_that_has_more_to_do_about_it_is_woken_too(pair: Pair, tmp_path: Path) -> None:
+    pair.send(pair.one, 2, b"before")
+    pair.receive(pair.two, 1)
+    writer = writer_by(pair.one.acks, tmp_path)
+    pair.one.prepare(2, encode(Synced(1, 7, LAST + 100, 5))[0], REPLY_INDEX_AT, is_enough=False)
+    writer.append(RANGES)
+    assert decode(pair.receive(pair.two, 1)[0][1], 1) == Synced(1, 7, LAST, 5)
+    assert is_woken(writer, 20)
+    assert pair.one.take_back() == LAST
     writer.close()
 
 

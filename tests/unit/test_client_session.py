@@ -523,6 +523,33 @@ def test_a_farewell_says_nothing_of_how_long_the_session_lives() -> None:
     assert script.session.heard_at == heard_at
 
 
+@pytest.mark.parametrize("asked", ["a read", "a read with a watch", "a ping"])
+def test_an_answer_shows_that_the_session_lived_when_it_was_asked_for(asked: str) -> None:
+    """It may have lain in the socket while this process stood still, and the session have ended since."""
+    script = Script().connect()
+    script.advance(3.0 if asked == "a ping" else 1.0)
+    asked_at = script.now
+    if asked == "a read":
+        script.submit(get())
+    elif asked == "a read with a watch":
+        script.submit(get(watch=True), watch=WatchKind.DATA, function=print)
+    ((header, _),) = script.sent()
+    script.now += 60
+    script.receive(script.event(EventType.CHANGED, "/b"), script.reply(header.xid, b"" if asked == "a ping" else DATA_REPLY))
+    assert script.session.phase is Phase.OPEN
+    assert script.session.heard_at == asked_at
+
+
+def test_so_does_the_answer_to_a_greeting() -> None:
+    script = Script()
+    script.advance(1.0)
+    script.greet()
+    greeted_at = script.now
+    script.now += 60
+    script.respond()
+    assert script.session.heard_at == greeted_at
+
+
 def test_a_member_that_has_never_served_is_soon_given_up() -> None:
     """Behind a proxy its address leads nowhere, and the session's time runs."""
     script = Script(hosts=1, timeout_s=9.0).connect()

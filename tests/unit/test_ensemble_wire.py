@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from fastzk._core.apply.blocks import make_entry, seal
 from fastzk.config import Address
 from fastzk.raft.membership import Membership
-from fastzk.raft.messages import Append, AppendReply, Range, TimeoutNow, Vote, VoteReply
+from fastzk.raft.messages import Append, AppendReply, Range, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
 from fastzk.wire.blocks import range_of
@@ -39,6 +39,7 @@ MESSAGES: list[EnsembleMessage] = [
     AppendReply(2, 3, False, 12, 0, 0, 55),
     AppendReply(2, 3, True, 12, 4, 2, 2**63 - 1),
     AppendReply(2, 3, False, 12, 0, 0, 55, False),
+    Synced(2, 3, 12, 2**64 - 1),
     Forward(3, b"".join(ENTRIES), 7),
     Touch(b"\1\2\3\4\5\6\7\0" * 3),
     Touch(b""),

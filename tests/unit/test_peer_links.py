@@ -69,14 +69,16 @@ def test_holes_and_echoes(pair: Pair) -> None:
     assert pair.two.take_holes() == []
 
 
-def test_a_head_says_whether_its_version_knows_of_askers(pair: Pair) -> None:
+def test_a_head_says_what_its_version_reads(pair: Pair) -> None:
     pair.send(pair.one, 2, b"of today")
     pair.receive(pair.two, 1)
     assert pair.two.knows_askers(1)
+    assert pair.two.knows_synced(1)
     with bare(pair) as dealer:
         dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 1, 0, 5, 1), b"of an earlier version"])
         pair.receive(pair.two, 1)
     assert not pair.two.knows_askers(1)
+    assert not pair.two.knows_synced(1)
 
 
 def test_nonsense_is_dropped(pair: Pair, caplog: pytest.LogCaptureFixture) -> None:

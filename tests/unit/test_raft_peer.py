@@ -27,42 +27,9 @@ from fastzk.raft.peer import (
     Vote,
     VoteReply,
 )
+from support.raft_by_hand import candidate, messages, new_leader, new_peer
 from support.raft_script import RaftScript
 from support.range_disk import RangeDisk
-
-
-def new_peer(node_id: int = 1, nodes: int = 3, limits: Limits | None = None, disk: RangeDisk | None = None) -> Peer:
-    log = disk or RangeDisk()
-    epoch, vote = log.hard_state
-    voters = tuple(range(1, nodes + 1))
-    return Peer(node_id, Membership(voters), log=log, epoch=epoch, vote=vote, random=Random(node_id), limits=limits)
-
-
-def candidate(peer: Peer, helper: int = 2) -> None:
-    """Brings a peer to a real candidacy."""
-    while peer.role is not Role.PRE_CANDIDATE:
-        peer.tick()
-    peer.step(VoteReply(helper, peer.epoch + 1, True, True))
-    assert peer.role is Role.CANDIDATE
-
-
-def new_leader(limits: Limits | None = None, nodes: int = 3) -> Peer:
-    """A peer that leads and has opened its epoch; nothing is synced or acknowledged yet."""
-    peer = new_peer(nodes=nodes, limits=limits)
-    candidate(peer, 2)
-    if nodes > 3:
-        peer.step(VoteReply(3, peer.epoch, True, False))
-    peer.step(VoteReply(2, peer.epoch, True, False))
-    ready = peer.ready()
-    assert ready is not None
-    assert ready.is_new_leader
-    peer.propose(1, b"epoch")
-    return peer
-
-
-def messages(peer: Peer) -> list[tuple[int, Message]]:
-    ready = peer.ready()
-    return list(ready.messages) if ready is not None else []
 
 
 def script(*commands: str) -> RaftScript:
@@ -484,60 +451,3 @@ def test_a_greater_node_that_cannot_win_itself_votes_for_a_lesser_one() -> None:
         if story.peers[2].role is Role.LEADER:
             break
     assert story.peers[2].role is Role.LEADER
-
-
-# --- what is committed, without a disk
-
-
-def asked(peer: Peer, number: int) -> dict[int, int]:
-    """Node 3 asks; gives the probes that the others have to answer."""
-    peer.ask(3, number)
-    return {other: message.probe for other, message in messages(peer) if isinstance(message, Append) and not message.ranges}
-
-
-def answer(sender: int, index: int, probe: int, *, is_sound: bool = True) -> AppendReply:
-    return AppendReply(sender, 1, False, index, 0, 0, probe, is_sound)
-
-
-def test_a_leader_says_what_is_committed_once_a_quorum_has_answered_since_it_was_asked() -> None:
-    peer = new_leader()
-    peer.ready()
-    peer.synced(1, 1, 0)
-    peer.step(answer(2, 1, 2))
-    probes = asked(peer, 7)
-    peer.step(answer(2, 1, 2))  # it was on its way before
-    peer.step(answer(3, 1, probes[3], is_sound=False))  # it may have forgotten that it follows another one
-    assert peer.take_answers() == []
-    peer.step(answer(2, 1, probes[2]))
-    assert peer.take_answers() == [(3, 7, 1)]
-    assert peer.take_answers() == []
-
-
-def test_a_new_leader_does_not_know_what_is_committed_before_something_of_its_epoch_is() -> None:
-    peer = new_leader()
-    peer.ready()
-    probes = asked(peer, 7)
-    peer.step(answer(2, 0, probes[2]))
-    assert peer.take_answers() == []
-    peer.synced(1, 1, 0)
-    peer.step(answer(2, 1, probes[2]))
-    assert peer.take_answers() == [(3, 7, 1)]
-
-
-def test_a_question_is_answered_at_once_beside_a_block_that_a_disk_is_to_sync() -> None:
-    peer = new_leader()
-    peer.ready()
-    peer.synced(1, 1, 0)
-    peer.step(answer(2, 1, 2))
-    peer.propose(1, b"block")
-    assert asked(peer, 7).keys() == {2, 3}
-
-
-def test_who_decides_alone_needs_no_answer() -> None:
-    peer = new_peer(nodes=1)
-    peer.ready()
-    peer.propose(1, b"epoch")
-    peer.ready()
-    peer.synced(1, 1, 0)
-    peer.ask(1, 7)
-    assert peer.take_answers() == [(1, 7, 1)]

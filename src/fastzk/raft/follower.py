@@ -2,7 +2,8 @@
 acknowledges what its disk holds, never more (Z2).
 
 Rule: only peer.py calls this.  Rule: what is committed is never cut, be it known from this life or from the one before: a
-leader that wants it cut has another history, and who is right is for people to say."""
+leader that wants it cut has another history, and who is right is for people to say.
+Rule: it commits by itself only what its own disk and its leader's hold, and of that leader's epoch (Raft 5.4.2)."""
 
 from fastzk.raft.log import RaftLog
 from fastzk.raft.making import make_reply
@@ -21,12 +22,15 @@ class Follower:
         # Of the leader of this epoch: how far our log is known to equal its log, and its highest probe.
         self._matched_index = 0
         self._heard_probe = 0
+        # So far that leader's disk has its log, and lacks only ours for a quorum.
+        self._offered_index = 0
         self.is_reply_due = False
 
     def begin_epoch(self) -> None:
         """There will be another leader, whose log may be another one."""
         self._matched_index = 0
         self._heard_probe = 0
+        self._offered_index = 0
         self.is_reply_due = False
 
     def on_message(self, message: Append, is_sound: bool) -> AppendReply | None:
@@ -45,6 +49,21 @@ class Follower:
         self._matched_index = max(self._matched_index, matched_index)
         self._log.commit(min(message.committed_index, matched_index))
         return None
+
+    def on_synced(self, index: int, epoch: int) -> None:
+        """The leader of this epoch has its log on its disk up to index, and ours counts."""
+        self._offered_index = max(self._offered_index, index)
+        self.maybe_commit(epoch)
+
+    def maybe_commit(self, epoch: int) -> None:
+        """Commits what both disks have."""
+        index = min(self._offered_index, self._matched_index, self._log.synced_index)
+        if index > self._log.committed_index and self._log.epoch_at(index) == epoch:
+            self._log.commit(index)
+
+    def is_sync_awaited(self) -> bool:
+        """Whether a commit waits for this node's disk alone."""
+        return self._offered_index > self._log.committed_index
 
     def reply(self, epoch: int, is_sound: bool, is_patient: bool) -> AppendReply:
         """The acknowledgement that is due."""

@@ -1,9 +1,9 @@
 """The types of leader.py for the compiler; what things mean stands there."""
 
 cimport cython
-from fastzk.raft.making cimport make_append, make_range
+from fastzk.raft.making cimport make_append, make_range, make_synced
 from fastzk.raft.log cimport RaftLog
-from fastzk.raft.messages cimport AppendReply, Range
+from fastzk.raft.messages cimport AppendReply, Range, Synced
 from fastzk.raft.progress cimport Progress
 from fastzk.raft.quorum cimport Quorum
 from fastzk.raft.settings cimport Limits
@@ -28,6 +28,7 @@ cdef class Leader:
     cdef bint _is_transfer_due
     cdef long long _opening_index
     cdef list _questions
+    cdef set _partners
     cdef long long _membership_index
     cdef object _membership
     cdef Quorum _quorum
@@ -44,7 +45,11 @@ cdef class Leader:
     @cython.locals(progress=Progress)
     cpdef maybe_commit(self)
 
+    @cython.locals(progress=Progress, last_index="long long")
+    cpdef Synced synced_ahead(self, other)
     cpdef bint is_asked(self) except -1
+
+    @cython.locals(progress=Progress, offered_index="long long")
     cpdef ask(self, node_id, number)
 
     @cython.locals(progress=Progress)

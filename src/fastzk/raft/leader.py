@@ -7,14 +7,15 @@ Rule: it commits by counting only ranges of its own epoch, and with them all bef
 quorum holds may still be overwritten by a leader that never saw it.
 Rule: it says what is committed only once a quorum has answered what was sent after the question, and something of its own epoch is
 committed: before that another may lead, or have committed what this one does not know to be.
+Rule: nor does it say so while a follower may have committed more by itself (synced_ahead).
 """
 
 from collections.abc import Mapping
 
 from fastzk.raft.log import RaftLog
-from fastzk.raft.making import make_append, make_range
+from fastzk.raft.making import make_append, make_range, make_synced
 from fastzk.raft.membership import Membership
-from fastzk.raft.messages import COUNTER_BITS, AppendReply, Message, Payload, ProtocolError, Range, TimeoutNow
+from fastzk.raft.messages import COUNTER_BITS, AppendReply, Message, Payload, ProtocolError, Range, Synced, TimeoutNow
 from fastzk.raft.progress import Progress
 from fastzk.raft.quorum import Quorum
 from fastzk.raft.settings import Limits
@@ -47,8 +48,11 @@ class Leader:
         self._is_transfer_due = False
         # The entry that opens the epoch: with it all that earlier leaders have committed is.
         self._opening_index = log.last_index + 1
-        # Who asks what is committed: (node, its number for it, what is, the probe from which on an answer counts), oldest first.
-        self._questions: list[tuple[int, int, int, int]] = []
+        # Who asks what is committed, oldest first: (node, its number for it, what is, the probe from which on an answer counts,
+        # what followers may have committed).
+        self._questions: list[tuple[int, int, int, int, int]] = []
+        # The voters that are a quorum with this one alone.
+        self._partners: set[int] = set()
         self._membership_index, self._membership = log.membership
         self._quorum = Quorum(self._membership)
         self._adopt()
@@ -81,6 +85,7 @@ class Leader:
     def _adopt(self) -> None:
         """Whoever the membership in force names is sent the log; whoever it no longer names, until it knows."""
         ids = self._membership.ids
+        self._partners = {other for other in ids if self._quorum.reached({self._node_id: 1, other: 1})}
         for other in ids:
             if other != self._node_id and (other not in self.progress or self.progress[other].leaving is not None):
                 self.progress[other] = Progress(self._log.last_index + 1, self._tick)
@@ -169,11 +174,24 @@ class Leader:
             count += 1
         del self._uncommitted[:count]
 
+    def synced_ahead(self, other: int) -> Synced | None:
+        """What lets another node commit by itself once this node's disk has the log; None: its disk would not be enough."""
+        progress, last_index = self.progress.get(other), self._log.last_index
+        if progress is None or other not in self._partners or not self._membership_index <= self._log.committed_index < last_index:
+            return None
+        if not progress.is_sound or progress.lost_index or progress.is_probing or progress.next_index <= last_index:
+            return None
+        progress.offered_index = last_index
+        return make_synced(self._node_id, self.epoch, last_index, progress.directory)
+
     def ask(self, node_id: int, number: int) -> None:
         """A node asks what is committed now; this one may, too."""
-        self._questions.append((node_id, number, max(self._log.committed_index, self._opening_index), self._probe + 1))
+        offered_index = 0
         for progress in self.progress.values():
             progress.is_question_due = True
+            offered_index = max(offered_index, progress.offered_index)
+        index = max(self._log.committed_index, self._opening_index)
+        self._questions.append((node_id, number, index, self._probe + 1, offered_index))
 
     def is_asked(self) -> bool:
         """Whether a question waits for its answer."""
@@ -186,11 +204,19 @@ class Leader:
         heard = {other: progress.counted_probe for other, progress in self.progress.items()}
         heard[self._node_id] = self._probe + 1  # it leads now
         probe, committed_index = self._quorum.reached(heard), self._log.committed_index
-        count = 0
-        while count < len(self._questions) and self._questions[count][3] <= probe and self._questions[count][2] <= committed_index:
-            count += 1
-        answered, self._questions = self._questions[:count], self._questions[count:]
-        return [(node_id, number, index) for node_id, number, index, _ in answered]
+        answers = []
+        for node_id, number, index, first_probe, offered_index in self._questions:
+            if first_probe > probe or index > committed_index:
+                break
+            if offered_index > committed_index and self._may_know_less(first_probe):
+                break
+            answers.append((node_id, number, max(index, min(offered_index, committed_index))))
+        del self._questions[: len(answers)]
+        return answers
+
+    def _may_know_less(self, probe: int) -> bool:
+        """Whether a follower may have committed more than this node has, before it got this probe."""
+        return any([progress.may_have_committed(self._log.committed_index, probe) for progress in self.progress.values()])
 
     def pump(self, outbox: Outbox) -> None:
         """Sends every peer what it lacks, as far as its limits allow, the news of a commit, and due heartbeats."""

@@ -1,7 +1,7 @@
 """The types of making.py for the compiler; what things mean stands there."""
 
 cimport cython
-from fastzk.raft.messages cimport Append, AppendReply, Range
+from fastzk.raft.messages cimport Append, AppendReply, Range, Synced
 from fastzk.raft.ready cimport Ready
 
 
@@ -17,6 +17,10 @@ cpdef Append make_append(long long sender, long long epoch, long long previous_i
 @cython.locals(made=AppendReply)
 cpdef AppendReply make_reply(long long sender, long long epoch, bint is_rejected, long long index, long long hint_index,
                              long long hint_epoch, long long probe, bint is_sound, bint is_patient, unsigned long long directory)
+
+
+@cython.locals(made=Synced)
+cpdef Synced make_synced(long long sender, long long epoch, long long index, unsigned long long directory)
 
 
 @cython.locals(made=Ready)

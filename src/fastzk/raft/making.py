@@ -2,7 +2,7 @@
 which makes a Python object of each number."""
 
 from fastzk.raft.membership import Membership
-from fastzk.raft.messages import Append, AppendReply, Message, Payload, Range
+from fastzk.raft.messages import Append, AppendReply, Message, Payload, Range, Synced
 from fastzk.raft.ready import Ready, SoftState
 
 
@@ -64,6 +64,16 @@ def make_reply(
     made.probe = probe
     made.is_sound = is_sound
     made.is_patient = is_patient
+    made.directory = directory
+    return made
+
+
+def make_synced(sender: int, epoch: int, index: int, directory: int) -> Synced:
+    """A Synced."""
+    made = Synced.__new__(Synced)
+    made.sender = sender
+    made.epoch = epoch
+    made.index = index
     made.directory = directory
     return made
 

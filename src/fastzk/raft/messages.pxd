@@ -35,6 +35,13 @@ cdef class AppendReply:
     cdef readonly unsigned long long directory
 
 
+cdef class Synced:
+    cdef readonly long long sender
+    cdef readonly long long epoch
+    cdef readonly long long index
+    cdef readonly unsigned long long directory
+
+
 cpdef check_message(message)
 cdef _check_reply(AppendReply message)
 

@@ -124,6 +124,17 @@ class AppendReply:
     directory: int = 0
 
 
+@dataclass
+class Synced:
+    """The disk of the leader of `epoch` holds its log up to index, and with the receiver's disk that would be a quorum."""
+
+    sender: int
+    epoch: int
+    index: int
+    # uid of the data directory whose disk counts; 0: any.
+    directory: int
+
+
 @dataclass(frozen=True, slots=True)
 class TimeoutNow:
     """The leader of `epoch` asks the receiver, whose log is level with its own, to take over at once."""
@@ -132,7 +143,7 @@ class TimeoutNow:
     epoch: int
 
 
-Message = Vote | VoteReply | Append | AppendReply | TimeoutNow
+Message = Vote | VoteReply | Append | AppendReply | Synced | TimeoutNow
 
 
 def check_message(message: Message) -> None:

@@ -9,6 +9,7 @@ from fastzk.raft.leader cimport Leader
 from fastzk.raft.messages cimport Append as append_t
 from fastzk.raft.messages cimport AppendReply as append_reply_t
 from fastzk.raft.messages cimport Range as range_t
+from fastzk.raft.messages cimport Synced as synced_t
 from fastzk.raft.messages cimport check_message
 from fastzk.raft.ready cimport Ready as ready_t
 from fastzk.raft.ready cimport SoftState as soft_state_t
@@ -27,6 +28,7 @@ cdef class Peer(Elector):
     cpdef bint ends_with(self, range_t entries) except -1
     cpdef epoch_at(self, long long index)
     cpdef bint is_settled(self) except -1
+    cpdef bint is_synced(self) except -1
     cpdef step(self, message)
     cpdef bint is_next(self, append_t message) except -1
     cpdef propose(self, long long count, payload)
@@ -34,6 +36,8 @@ cdef class Peer(Elector):
     cdef Leader _leading(self)
     cpdef synced(self, long long last_index, long long epoch, long long generation, bint is_told=*)
     cpdef append_reply_t reply_ahead(self)
+    cpdef synced_t synced_ahead(self, node_id)
+    cpdef bint is_commit_due(self) except -1
     cpdef bint is_sync_awaited(self) except -1
     cpdef ask(self, node_id, number)
     cpdef bint is_asked(self) except -1
@@ -44,5 +48,6 @@ cdef class Peer(Elector):
     cpdef ready_t ready(self)
     cdef _resign_if_removed(self, Leader leader)
     cdef _on_append(self, append_t message)
+    cdef _on_synced(self, synced_t message)
     cdef _reply_if_due(self)
     cdef _on_append_reply(self, append_reply_t reply)

@@ -34,6 +34,7 @@ from fastzk.raft.messages import (
     Payload,
     ProtocolError,
     Range,
+    Synced,
     TimeoutNow,
     Vote,
     VoteReply,
@@ -45,7 +46,7 @@ from fastzk.raft.settings import Limits
 
 __all__ = ["COUNTER_BITS", "COUNTER_MAX", "Append", "AppendReply", "Busy", "Chance", "ChangePending", "EpochFull"]
 __all__ += ["HistoriesDiffer", "Limits", "LogReader", "Membership", "Message", "NotLeader", "Peer", "ProtocolError", "Range"]
-__all__ += ["Ready", "Role", "SoftState", "TimeoutNow", "Vote", "VoteReply"]
+__all__ += ["Ready", "Role", "SoftState", "Synced", "TimeoutNow", "Vote", "VoteReply"]
 
 
 class Peer(Elector):
@@ -119,6 +120,10 @@ class Peer(Elector):
     def is_settled(self) -> bool:
         """Whether all that its log holds is committed."""
         return self._log.committed_index == self._log.last_index
+
+    def is_synced(self) -> bool:
+        """Whether all that its log holds is on its disk."""
+        return self._log.synced_index == self._log.last_index
 
     @property
     def committed_index(self) -> int:
@@ -208,6 +213,8 @@ class Peer(Elector):
             self._on_append(message)
         elif isinstance(message, AppendReply):
             self._on_append_reply(message)
+        elif isinstance(message, Synced):
+            self._on_synced(message)
         elif isinstance(message, Vote):
             self._on_vote(message)
         elif isinstance(message, VoteReply):
@@ -312,6 +319,7 @@ class Peer(Elector):
             return
         if self._leader is None:
             self._follower.is_reply_due |= not is_told
+            self._follower.maybe_commit(self.epoch)
         elif last_index > self._log.committed_index:
             self._leader.maybe_commit()
 
@@ -323,6 +331,14 @@ class Peer(Elector):
         if self._is_stirred or self.leader_id is None or self._leader is not None:
             return None
         return self._follower.reply_ahead(self.epoch, self.is_sound, self.is_patient)
+
+    def synced_ahead(self, node_id: int) -> Synced | None:
+        """The same of a leader: what lets that node commit without waiting for the news; None: nothing would."""
+        return None if self._is_stirred or self._leader is None else self._leader.synced_ahead(node_id)
+
+    def is_commit_due(self) -> bool:
+        """Whether this follower commits something as soon as its disk has it."""
+        return self._follower.is_sync_awaited()
 
     def is_sync_awaited(self) -> bool:
         """Whether the next report may change anything: the leader's own disk is not what a commit waits for first."""
@@ -407,6 +423,11 @@ class Peer(Elector):
             self._outbox.append((message.sender, refusal))
         elif message.ranges:
             self._note_membership()
+
+    def _on_synced(self, message: Synced) -> None:
+        is_ours = message.epoch == self.epoch and message.sender == self.leader_id
+        if is_ours and self.is_sound and message.directory in (0, self._directory):
+            self._follower.on_synced(message.index, self.epoch)
 
     def _reply_if_due(self) -> None:
         if not self._follower.is_reply_due:

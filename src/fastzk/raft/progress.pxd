@@ -22,11 +22,14 @@ cdef class Progress:
     cdef public long long counted_probe
     cdef public tuple leaving
     cdef public long long sent_committed_index
+    cdef public long long offered_index
+    cdef long long _offered_before
     cdef list _inflight
     cdef public long long inflight_bytes
 
     cpdef probe(self, long long next_index)
     cpdef sent(self, long long last_index, long long size)
     cpdef had(self, long long index, long long probe)
+    cpdef bint may_have_committed(self, long long index, long long probe) except -1
     cpdef heard(self, long long tick, long long probe, bint is_sound)
     cpdef bint accepted(self, long long index, long long probe, bint is_sound) except -1

@@ -53,6 +53,9 @@ class Progress:
         # The node is removed: (end of the range that says so, last tick in which it is told).
         self.leaving: tuple[int, int] | None = None
         self.sent_committed_index = 0
+        # Up to here it may commit by itself (Synced); and up to here that was so before the stream was interrupted, after which
+        # its answers need not name all that it has.
+        self.offered_index = self._offered_before = 0
         # Last index and size of each unacknowledged Append of the stream, oldest first.
         self._inflight: list[tuple[int, int]] = []
         self.inflight_bytes = 0
@@ -66,6 +69,7 @@ class Progress:
         """Forgets what is on its way and asks again from next_index on."""
         self.is_probing = True
         self.is_paused = False
+        self._offered_before = self.offered_index
         self.next_index = max(next_index, self.match_index + 1)
         self._inflight.clear()
         self.inflight_bytes = 0
@@ -110,6 +114,12 @@ class Progress:
         """The peer is known to hold our log up to index, and this was our last probe so far."""
         if index > self.had_index:
             self.had_index, self.had_probe = index, probe
+
+    def may_have_committed(self, index: int, probe: int) -> bool:
+        """Whether the peer may have committed more than index by itself before it got this probe."""
+        if self.offered_index <= index:
+            return False
+        return min(self.match_probe, self.counted_probe) < probe or max(self.match_index, self._offered_before) > index
 
     def is_told(self) -> bool:
         """Whether a node that is removed has confirmed it, and was sent that this is committed."""

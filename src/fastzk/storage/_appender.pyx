@@ -273,7 +273,7 @@ cdef op_t *write_batch(tail_t *tail, op_t *first) noexcept nogil:
 
 
 cdef void finish(thread_t *t, op_t *first, op_t *last) noexcept nogil:
-    """Puts operations first..last on the done list, and tells the leader, if the engine has prepared that, or else the engine."""
+    """Puts operations first..last on the done list, and tells another node, if the engine has prepared that, or the engine."""
     cdef bint is_batch = first.kind == OP_APPEND
     last.next = NULL
     pthread_mutex_lock(&t.lock)

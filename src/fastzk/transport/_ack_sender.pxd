@@ -7,6 +7,7 @@ waits the engine prepares what it would say, and takes that back before it does 
     log thread              | a batch is synced: ack_send()      | a batch is synced: wakes the engine
 
 What leaves is what the engine would have said if it had been woken: nothing else has happened meanwhile.
+A leader tells a follower of its own disk in the same way (node/engine/commit_notices.py).
 
 Rule: `lock` is the engine's but while it waits.  The log thread only tries it, and never waits for the engine.  Who has it has
 what all messages of a link need: the connection, its buffer, the number of the next one.
@@ -34,9 +35,10 @@ cdef struct ack_t:
     uint64_t index_max          # the leader is known to have the same log so far
     uint64_t told_index         # where the log on the disk ended when it was sent last
     uint64_t count              # how often it was sent
+    bint is_enough              # the engine has nothing else to do about a sync
 
 
-# Tells the leader that the log is synced up to an index.  False: not now, or not all of it has left; the engine is to see to it.
+# Tells that the log is synced up to an index.  False: not now, not all of it has left, or there is more to do: it is the engine's.
 cdef bint ack_send(ack_t *ack, uint64_t synced_index) noexcept nogil
 
 
@@ -45,5 +47,5 @@ cdef class AckSender:
     cdef Connection connection  # kept alive while the log thread may use it
     cdef readonly uint64_t told_index
 
-    cpdef bint prepare(self, Connection connection, bytes head, bytes reply, size_t index_at) except -1
+    cpdef bint prepare(self, Connection connection, bytes head, bytes reply, size_t index_at, bint is_enough=*) except -1
     cpdef uint64_t take_back(self) except? 0

@@ -14,7 +14,7 @@ from libc.string cimport memcpy
 
 cdef bint ack_send(ack_t *ack, uint64_t synced_index) noexcept nogil:
     cdef uint64_t sequence, index
-    cdef bint has_left
+    cdef bint has_left, is_enough
     if not PyThread_acquire_lock(ack.lock, NOWAIT_LOCK):
         return False
     index = min(synced_index, ack.index_max)
@@ -27,8 +27,9 @@ cdef bint ack_send(ack_t *ack, uint64_t synced_index) noexcept nogil:
     has_left = send_clear(ack) if ack.sealed_by == NULL else send_sealed(ack)
     if has_left:
         ack.told_index = synced_index
+    is_enough = has_left and ack.is_enough
     PyThread_release_lock(ack.lock)
-    return has_left
+    return is_enough
 
 
 cdef bint send_clear(ack_t *ack) noexcept nogil:
@@ -62,11 +63,11 @@ cdef class AckSender:
         if self.ack.lock != NULL:
             PyThread_free_lock(self.ack.lock)
 
-    cpdef bint prepare(self, Connection connection, bytes head, bytes reply, size_t index_at) except -1:
+    cpdef bint prepare(self, Connection connection, bytes head, bytes reply, size_t index_at, bint is_enough=True) except -1:
         """Lets the log thread send this message until take_back(); False when it could not leave at once.
 
         head: ends with the number of the next message on the link.  reply: has at index_at how far the leader's log is known to be
-        like this node's; less of it is synced, perhaps."""
+        like this node's; less of it is synced, perhaps.  is_enough: the engine need not be woken when it has left."""
         cdef ack_t *ack = &self.ack
         cdef size_t head_size = PyBytes_GET_SIZE(head), size = PyBytes_GET_SIZE(reply)
         if not connection.has_room():
@@ -82,6 +83,7 @@ cdef class AckSender:
         ack.index_at = 4 + head_size + index_at
         memcpy(&ack.index_max, ack.message + ack.index_at, 8)
         ack.told_index = ack.count = 0
+        ack.is_enough = is_enough
         ack.fd, ack.out = connection.fd, &connection.out
         ack.sealed_by = <void *>connection if connection.tls is not None else NULL
         self.connection = connection

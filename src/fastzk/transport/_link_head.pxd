@@ -5,6 +5,7 @@ cdef class LinkHead:
     cdef readonly unsigned int magic
     cdef readonly unsigned int version
     cdef readonly bint knows_askers
+    cdef readonly bint knows_synced
     cdef readonly long long sender
     cdef readonly unsigned long long uid
     cdef readonly unsigned long long history

@@ -6,6 +6,7 @@ class LinkHead:
     magic: int
     version: int
     knows_askers: bool
+    knows_synced: bool
     sender: int
     uid: int
     history: int

@@ -19,6 +19,7 @@ cdef enum:
     THE_MAGIC = 0x7a66          # "fz"
     THE_VERSION = 3
     KNOWS_ASKERS = 1            # of `abilities`: a VOTE_REPLY may say whom it is for (wire/ensemble.py)
+    KNOWS_SYNCED = 2            # a SYNCED is read
 
 HEAD_BYTES = sizeof(head_t)
 MAGIC = THE_MAGIC
@@ -35,7 +36,8 @@ cdef class LinkHead:
             return False
         self.magic, self.version, self.sender = it.magic, it.version, it.sender
         self.uid, self.history, self.incarnation, self.sequence = it.uid, it.history, it.incarnation, it.sequence
-        self.knows_askers = it.abilities & KNOWS_ASKERS
+        self.knows_askers = it.abilities & KNOWS_ASKERS != 0
+        self.knows_synced = it.abilities & KNOWS_SYNCED != 0
         return it.magic == THE_MAGIC and it.version == THE_VERSION
 
 
@@ -44,6 +46,6 @@ cpdef bytes pack_head(long long sender, unsigned long long uid, unsigned long lo
     """The head of a message."""
     cdef bytes head = PyBytes_FromStringAndSize(NULL, sizeof(head_t))
     cdef head_t *it = <head_t *>PyBytes_AS_STRING(head)
-    it.magic, it.version, it.abilities, it.sender = THE_MAGIC, THE_VERSION, KNOWS_ASKERS, <uint32_t>sender
+    it.magic, it.version, it.abilities, it.sender = THE_MAGIC, THE_VERSION, KNOWS_ASKERS | KNOWS_SYNCED, <uint32_t>sender
     it.uid, it.history, it.incarnation, it.sequence = uid, history, incarnation, sequence
     return head

@@ -4,6 +4,7 @@
 cdef class Inbound:
     cdef readonly unsigned long long uid
     cdef public bint knows_askers
+    cdef public bint knows_synced
     cdef readonly double heard_s
     cdef unsigned long long _incarnation
     cdef unsigned long long _sequence

@@ -37,6 +37,7 @@ class Inbound:
 
     uid: int = 0
     knows_askers: bool = False  # as the head of the last message says that was taken in
+    knows_synced: bool = False  # likewise
     heard_s: float = 0.0  # when it last said something
     _incarnation: int = 0
     _sequence: int = 0

@@ -42,7 +42,7 @@ cdef class Links:
     cdef bytes _head(self, sequence)
 
     @cython.locals(dialer=Dialer, connection=Connection)
-    cpdef prepare(self, peer, bytes reply, size_t index_at)
+    cpdef prepare(self, peer, bytes reply, size_t index_at, bint is_enough=*)
     cpdef take_back(self)
 
     @cython.locals(connection=Connection, sender="long long", now_s=double, messages=list, message=list)
@@ -63,3 +63,6 @@ cdef class Links:
 
     @cython.locals(inbound=Inbound)
     cpdef bint knows_askers(self, peer) except -1
+
+    @cython.locals(inbound=Inbound)
+    cpdef bint knows_synced(self, peer) except -1

@@ -133,11 +133,12 @@ class Links:
     def _head(self, sequence: int) -> bytes:
         return pack_head(self._node_id, self._uid, self.history, self._incarnation, sequence)
 
-    def prepare(self, peer: int, reply: bytes, index_at: int) -> None:
+    def prepare(self, peer: int, reply: bytes, index_at: int, is_enough: bool = True) -> None:
         """Lets the log thread send an acknowledgement to a node until take_back(), as _ack_sender.pxd has it."""
         dialer = self._dialers.get(peer)
         connection = dialer.connection if dialer is not None else None
-        if connection is not None and self.acks.prepare(connection, self._head(self._sequence[peer] + 1), reply, index_at):
+        head = self._head(self._sequence[peer] + 1)
+        if connection is not None and self.acks.prepare(connection, head, reply, index_at, is_enough):
             self._prepared_for = peer
 
     def take_back(self) -> int:
@@ -366,6 +367,11 @@ class Links:
         inbound = self._inbound.get(peer)
         return inbound is not None and inbound.knows_askers
 
+    def knows_synced(self, peer: int) -> bool:
+        """Whether the version of a node reads a SYNCED."""
+        inbound = self._inbound.get(peer)
+        return inbound is not None and inbound.knows_synced
+
     def close(self) -> None:
         """Closes every socket; nothing more can be sent or received."""
         for dialer in self._dialers.values():
@@ -422,5 +428,5 @@ class Links:
             self.has_lost = True
         elif found is not NEXT:
             return 0
-        inbound.knows_askers = head.knows_askers
+        inbound.knows_askers, inbound.knows_synced = head.knows_askers, head.knows_synced
         return sender

@@ -17,6 +17,13 @@ class ReplyHead:
     probe: int
     def __init__(self, part: bytes) -> None: ...
 
+class SyncedHead:
+    epoch: int
+    index: int
+    directory: int
+
+    def __init__(self, part: bytes) -> None: ...
+
 def pack_append(epoch: int, previous_index: int, previous_epoch: int, committed_index: int, probe: int) -> bytes: ...
 def pack_reply(
     is_rejected: bool,
@@ -28,3 +35,4 @@ def pack_reply(
     hint_epoch: int,
     probe: int,
 ) -> bytes: ...
+def pack_synced(epoch: int, index: int, directory: int) -> bytes: ...

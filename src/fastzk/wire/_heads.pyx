@@ -1,12 +1,12 @@
-"""The first parts of the two messages that each write needs, an APPEND and its reply, as ensemble.py has them: little-endian, with
-nothing between the fields."""
+"""The first parts of the messages that writes need, as ensemble.py has them: little-endian, with nothing between the fields."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport int64_t, uint8_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 cdef enum:
     APPEND = 3
     APPEND_REPLY = 4
+    SYNCED = 11
     REJECTED = 1
     SOUND = 2
     PATIENT = 4
@@ -29,6 +29,14 @@ cdef packed struct reply_t:
     int64_t hint_index
     int64_t hint_epoch
     int64_t probe
+
+
+cdef packed struct synced_t:
+    uint8_t kind
+    uint8_t flags
+    int64_t epoch
+    int64_t index
+    uint64_t directory
 
 
 cdef class AppendHead:
@@ -80,4 +88,28 @@ cpdef bytes pack_reply(bint is_rejected, bint is_sound, bint is_patient, int64_t
     it.kind = APPEND_REPLY
     it.flags = (REJECTED if is_rejected else 0) | (SOUND if is_sound else 0) | (PATIENT if is_patient else 0)
     it.epoch, it.index, it.hint_index, it.hint_epoch, it.probe = epoch, index, hint_index, hint_epoch, probe
+    return part
+
+
+cdef class SyncedHead:
+    """All that a SYNCED says."""
+
+    def __init__(self, bytes part not None):
+        """Raises ValueError when it is no such part."""
+        cdef const synced_t *it = <const synced_t *>PyBytes_AS_STRING(part)
+        if PyBytes_GET_SIZE(part) != sizeof(synced_t):
+            raise ValueError(f"{len(part)} bytes, not {sizeof(synced_t)}")
+        if it.flags:
+            raise ValueError(f"flags {it.flags:#x}")
+        if (it.epoch | it.index) < 0:
+            raise ValueError("a number of more than 63 bits")
+        self.epoch, self.index, self.directory = it.epoch, it.index, it.directory
+
+
+cpdef bytes pack_synced(int64_t epoch, int64_t index, uint64_t directory):
+    """Such a part."""
+    cdef bytes part = PyBytes_FromStringAndSize(NULL, sizeof(synced_t))
+    cdef synced_t *it = <synced_t *>PyBytes_AS_STRING(part)
+    it.kind, it.flags = SYNCED, 0
+    it.epoch, it.index, it.directory = epoch, index, directory
     return part

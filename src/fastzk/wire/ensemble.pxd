@@ -2,9 +2,9 @@
 
 cimport cython
 from fastzk._core.apply.blocks cimport count_entries
-from fastzk.raft.messages cimport Append, AppendReply, Range
-from fastzk.raft.making cimport make_append, make_reply
-from fastzk.wire._heads cimport AppendHead, ReplyHead, pack_append, pack_reply
+from fastzk.raft.messages cimport Append, AppendReply, Range, Synced
+from fastzk.raft.making cimport make_append, make_reply, make_synced
+from fastzk.wire._heads cimport AppendHead, ReplyHead, SyncedHead, pack_append, pack_reply, pack_synced
 from fastzk.wire.blocks cimport range_of
 
 
@@ -20,6 +20,11 @@ cpdef list encode(message)
 @cython.locals(batch=Range)
 cdef list _encode_append(Append message)
 cdef bytes _encode_reply(AppendReply message)
+cdef bytes _encode_synced(Synced message)
+
+
+@cython.locals(head=SyncedHead)
+cdef Synced _decode_synced(bytes part, long long sender)
 
 
 @cython.locals(head=AppendHead)

@@ -15,6 +15,7 @@ Part 0, little-endian:    kind u8, then
                   "I am there", once a second to everyone, so that all know whose number is taken
     TIMEOUT_NOW   epoch u64
     COMMITTED     question u64, index u64: up to there all was committed when the receiver asked (node/engine/read_index.py)
+    SYNCED        0 u8, epoch u64, index u64, directory u64; only to a node that says that it reads it (transport/_link_head.pyx)
     from 64 on    messages of maintenance_messages.py
 
 Who sent a message is not in it: the link knows (transport/peer_links.py).  Rule: whatever arrives is checked here, blocks with
@@ -27,21 +28,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fastzk._core.apply.blocks import BlockDamaged, count_entries
-from fastzk.raft.making import make_append, make_reply
-from fastzk.raft.messages import Append, AppendReply, Message, TimeoutNow, Vote, VoteReply
+from fastzk.raft.making import make_append, make_reply, make_synced
+from fastzk.raft.messages import Append, AppendReply, Message, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.state.founding import SoundState
-from fastzk.wire._heads import AppendHead, ReplyHead, pack_append, pack_reply
+from fastzk.wire._heads import AppendHead, ReplyHead, SyncedHead, pack_append, pack_reply, pack_synced
 from fastzk.wire.blocks import range_of
 from fastzk.wire.maintenance_messages import CARE_FIRST, CareMessage, decode_care, encode_care
 
-VOTE, VOTE_REPLY, APPEND, APPEND_REPLY, FORWARD, TOUCH, RESEND, PRESENT, TIMEOUT_NOW, COMMITTED = range(1, 11)
+VOTE, VOTE_REPLY, APPEND, APPEND_REPLY, FORWARD, TOUCH, RESEND, PRESENT, TIMEOUT_NOW, COMMITTED, SYNCED = range(1, 12)
 
 ADDRESS_BYTES_MAX = 300  # a host's name has 253 at most
 
 _VOTE = struct.Struct("<BBQQQ")
 _VOTE_REPLY = struct.Struct("<BBBQ")
 _ASKER = struct.Struct("<Q")
-REPLY_INDEX_AT = 10  # in an APPEND_REPLY
+REPLY_INDEX_AT = 10  # in an APPEND_REPLY, and in a SYNCED
 _FORWARD = struct.Struct("<BIQ")
 _TIMEOUT_NOW = struct.Struct("<BQ")
 _COMMITTED = struct.Struct("<BQQ")
@@ -104,6 +105,8 @@ def encode(message: EnsembleMessage) -> list[bytes]:
         return _encode_append(message)
     if isinstance(message, AppendReply):
         return [_encode_reply(message)]
+    if isinstance(message, Synced):
+        return [_encode_synced(message)]
     if isinstance(message, Forward):
         return [_FORWARD.pack(FORWARD, message.count, message.epoch), message.entries]
     match message:
@@ -147,6 +150,15 @@ def _encode_reply(message: AppendReply) -> bytes:
     )
 
 
+def _encode_synced(message: Synced) -> bytes:
+    return pack_synced(message.epoch, message.index, message.directory)
+
+
+def _decode_synced(part: bytes, sender: int) -> Synced:
+    head = SyncedHead(part)
+    return make_synced(sender, head.epoch, head.index, head.directory)
+
+
 def _decode_append(part: bytes, rest: list[bytes], sender: int) -> Append:
     head, ranges = AppendHead(part), tuple([range_of(block) for block in rest]) if rest else ()
     previous_index, previous_epoch = head.previous_index, head.previous_epoch
@@ -183,6 +195,9 @@ def decode(parts: list[bytes], sender: int, directory: int = 0, knows_askers: bo
             case 4:
                 _expect_parts(rest, 0)
                 return _decode_reply(head, sender, directory)
+            case 11:
+                _expect_parts(rest, 0)
+                return _decode_synced(head, sender)
             case 1:
                 _expect_parts(rest, 0)
                 _, flags, epoch, last_index, last_epoch = _VOTE.unpack(head)

@@ -57,11 +57,12 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("old_copy", 0.0),
     ("overtaking", 0.0),
     ("deposed", 0.0),
+    ("heard_late", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
-HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot")
+HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late")
 
 
 @dataclass(slots=True)
@@ -132,6 +133,7 @@ class Draw:
     old_copy: float = 0.0
     overtaking: float = 0.0
     deposed: float = 0.0
+    heard_late: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
     outage_us: int = 500_000
@@ -247,6 +249,8 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         # What the others commit meanwhile is less than what the old leader took, and in a snapshot already.
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 2_000
         drawn.client_pause_us, drawn.client_window, drawn.client_burst = 200_000, 30, 20
+    if drawn.heard_late:
+        drawn.voters = 3  # of more, no follower commits by itself
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0

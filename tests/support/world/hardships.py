@@ -4,6 +4,7 @@ ones hide.
     slow disk       syncs take up to seconds, on one node, the leader, or all; none fails
     deaf            a node is heard and hears nobody: a port that is shut, an address that is wrong
     mute            a node hears the others and is not heard: its own calls fail
+    heard late      a follower's words take long to its leader, and other followers' disks are slow: it knows of commits first
     outlived        a leader is cut off and stands still until there is another one; it goes on, and hears of that only later
     stall           a node stands still beyond its clients' timeouts, with what they asked on its way, and goes on
     failed sync     a sync fails; the node starts again, and later its power goes: what was only in the cache is gone
@@ -40,6 +41,7 @@ SLOW_US = (300_000, 1_000_000, 2_500_000)
 NOTICED_US = 10 * SECOND_US  # until then a node knows that its directory is old
 OUTLIVED_US = (1_100_000, 1_900_000)  # another one is elected, and the node does not yet doubt what it knows
 LISTENED_TO_US = (14 * SECOND_US, 17 * SECOND_US)  # a new directory, after the one before (transport/inbound.py)
+LATE_US, LATE_STEP_US = 200_000, 20_000
 RESENDS = 10  # and the time in which they are asked for
 RESENDS_US = 600_000
 
@@ -72,6 +74,7 @@ class Hardships:
             ("lagging rot", draw.lagging_rot, partial(self._while_one_lags, lambda host: partial(self._rot, host))),
             ("overtaking", draw.overtaking, self._overtake),
             ("deposed", draw.deposed, self._depose),
+            ("heard late", draw.heard_late, self._hear_late),
         ]
 
     @property
@@ -205,6 +208,20 @@ class Hardships:
         others = [other for other in self._world.hosts if other != leader.node_id]
         self._part_two_ways(leader.node_id, others, time_us + self._random.randrange(SECOND_US // 4, 2 * SECOND_US))
         self._nemesis.disturb(time_us)
+
+    def _hear_late(self) -> None:
+        every, leader = list(self._world.hosts.values()), self._world.leader()
+        if leader is None or any(host.slow_us for host in every):
+            return
+        followers = [host for host in every if host is not leader]
+        late, time_us = self._random.choice(followers), self._random.randrange(*LONG_US)
+        self._nemesis.say("heard late", f"{late.node_id} by {leader.node_id}, for {time_us} us")
+        for at_us in range(0, time_us, LATE_STEP_US):
+            self._after(at_us, self._world.network.hold, late.node_id, leader.node_id, LATE_US)
+        for host in followers:
+            if host is not late:
+                host.slow_us = SLOW_US[0]
+                self._after(time_us, self._hasten, host)
 
     def _stall(self) -> None:
         """Clients lose their connections and come back; something that a node passed on is missed, so its workers say again what is

@@ -22,14 +22,14 @@ from fastzk.node.engine.logged_members import first_members
 from fastzk.node.engine.ports import World as Ports
 from fastzk.node.engine.worker_links import NodeStatus
 from fastzk.node.process.restart import StartAnew
-from fastzk.raft.messages import AppendReply, Range
+from fastzk.raft.messages import AppendReply, Range, Synced
 from fastzk.storage.data_directory import IdentityError, identify
 from fastzk.storage.log import LogFailed, SegmentLog
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.segments import End
 from fastzk.storage.snapshots import SnapshotJob
 from fastzk.transport.inbound import HEARD_S, Heard, Inbound
-from fastzk.wire.ensemble import APPEND, APPEND_REPLY, VOTE, VOTE_REPLY, EnsembleMessage, WireError, decode, encode
+from fastzk.wire.ensemble import APPEND, APPEND_REPLY, SYNCED, VOTE, VOTE_REPLY, EnsembleMessage, WireError, decode, encode
 from fastzk.wire.maintenance_messages import Load
 from support.appender import SimulatedAppender
 from support.checkers import Violation
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 ARENA_BYTES = 1 << 20
 DATA = "/data"
-RAFT_KINDS = (VOTE, VOTE_REPLY, APPEND, APPEND_REPLY)
+RAFT_KINDS = (VOTE, VOTE_REPLY, APPEND, APPEND_REPLY, SYNCED)
 
 
 class WatchedCore(NodeCore):
@@ -124,7 +124,7 @@ class Host:
         self._holes: dict[int, None] = {}
         self._is_turn_planned = False
         self._is_writing = False
-        self._prepared: tuple[int, AppendReply] | None = None
+        self._prepared: tuple[int, AppendReply | Synced, bool] | None = None
         self._told_index = 0
         self._timer_us = -1
 
@@ -456,15 +456,15 @@ class Host:
         self._plan_write()
 
     def _acknowledge(self, synced: End) -> bool:
-        """The log thread tells the leader by itself, if that was prepared, as in transport/_ack_sender.pyx."""
+        """The log thread tells another node by itself, if that was prepared, as in transport/_ack_sender.pyx."""
         if self._prepared is None:
             return False
-        node_id, reply = self._prepared
+        node_id, reply, is_enough = self._prepared
         if synced.last_index <= reply.index:
             reply = replace(reply, index=synced.last_index)
             self.world.acknowledges(self, node_id, reply, synced.last_zxid >> 32)
         self._told_index = synced.last_index if self.send(node_id, reply) else 0
-        return self._told_index > 0
+        return self._told_index > 0 and is_enough
 
     # --- the core's ports: other nodes
 
@@ -484,8 +484,11 @@ class Host:
         self.world.network.send(self.node_id, node_id, envelope)
         return True
 
-    def prepare(self, node_id: int, reply: AppendReply) -> None:
-        self._prepared = (node_id, reply)
+    def prepare(self, node_id: int, reply: AppendReply | Synced, is_enough: bool) -> None:
+        self._prepared = (node_id, reply, is_enough)
+
+    def knows_synced(self, node_id: int) -> bool:
+        return True
 
     def take_back(self) -> int:
         told_index, self._told_index, self._prepared = self._told_index, 0, None

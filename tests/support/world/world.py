@@ -24,7 +24,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.reads import answer
 from fastzk.config import Address
 from fastzk.node.engine import snapshots
-from fastzk.raft.messages import AppendReply, Range
+from fastzk.raft.messages import AppendReply, Range, Synced
 from support.checkers import ensure
 from support.events import EventHeap, Trace
 from support.network import SimNetwork
@@ -377,11 +377,11 @@ class Simulation:
             if self.judge.expired:
                 self._check_expiries()
 
-    def acknowledges(self, host: Host, leader_id: int, reply: AppendReply, held_epoch: int) -> None:
+    def acknowledges(self, host: Host, leader_id: int, reply: AppendReply | Synced, held_epoch: int) -> None:
         """A log thread tells the leader by itself what is on its disk: in the epoch that its node is in, and has written down, and
         only what that leader has, too."""
         assert host.core is not None
-        self.count("acknowledged by the log thread")
+        self.count("a follower told by the log thread" if isinstance(reply, Synced) else "acknowledged by the log thread")
         epoch, is_written = host.core.peer.epoch, not host.core.is_vouching
         what = f"node {host.node_id} acknowledges {reply.index} in epoch {reply.epoch}, and has gone on to {epoch}"
         ensure(reply.epoch == epoch and is_written, "Z2", what)

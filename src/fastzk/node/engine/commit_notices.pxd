@@ -1,9 +1,10 @@
 """The types of commit_notices.py for the compiler; what things mean stands there."""
 
 cimport cython
-from fastzk.raft.messages cimport Append
+from fastzk.raft.messages cimport Append, AppendReply, Synced
+from fastzk.raft.peer cimport Peer
 
-cdef long long EAGER_MS, NEWS_MS_MAX
+cdef long long EAGER_MS, NEWS_MS_MAX, SEVERAL
 
 
 cdef class Listener:
@@ -11,6 +12,8 @@ cdef class Listener:
     cdef Append news
     cdef bint is_patient
     cdef long long eager_until_ms
+    cdef long long synced_index
+    cdef long long told_index
 
 
 cdef class CommitNotices:
@@ -18,10 +21,21 @@ cdef class CommitNotices:
     cdef dict _listeners
     cdef readonly bint has_news
     cdef readonly long long due_ms
+    cdef long long _next_origin
+    cdef long long _origin
 
     cdef Listener _listener(self, node_id)
-    cpdef on_message(self, node_id, bint is_patient)
-    cpdef passed_on(self, node_id, long long now_ms)
+
+    @cython.locals(listener=Listener)
+    cpdef on_message(self, node_id, AppendReply reply)
+    cpdef passed_on(self, long long node_id, long long now_ms)
+
+    @cython.locals(node_id="long long")
+    cpdef proposed(self)
+
+    @cython.locals(synced=Synced)
+    cpdef bint prepare(self, Peer peer, bint is_synced) except -1
+    cpdef told(self, long long index)
     cpdef send(self, node_id, message)
 
     @cython.locals(older=Append)
@@ -30,5 +44,5 @@ cdef class CommitNotices:
     @cython.locals(listener=Listener)
     cpdef clear(self)
 
-    @cython.locals(listener=Listener, news=Append, may_wait=bint)
+    @cython.locals(listener=Listener, news=Append, is_known=bint, may_wait=bint)
     cpdef tell(self, long long now_ms, tuple members)

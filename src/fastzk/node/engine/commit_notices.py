@@ -4,13 +4,20 @@ A follower that is told of each commit wakes up twice for each write.  If nobody
 block.  So it leaves at once to a node whose workers wait for changes, or which has just passed on writes of its clients, whose
 results depend on it; to any other after NEWS_MS_MAX at the latest.
 
+A follower whose writes alone have come from other nodes for the newest block need not wait for the news at all: the leader's log
+thread tells it when the block is on this disk, and it commits by itself once it is on its own.  That spares it the way here and
+back.  Where several wait, another block is about to follow and bring the news, and more messages would only cost.
+
 Rule: what is newer makes older news superfluous, but a heartbeat (its probe is not 0) is to be answered, and always leaves."""
 
 from __future__ import annotations
 
 from fastzk.limits import EAGER_MS, NEWS_MS_MAX
 from fastzk.node.engine.ports import Nodes
-from fastzk.raft.messages import Append, Message
+from fastzk.raft.messages import Append, AppendReply, Message
+from fastzk.raft.peer import Peer
+
+SEVERAL = -1
 
 
 class Listener:
@@ -22,6 +29,8 @@ class Listener:
         # Whether it has called itself patient, and until when it is not, since it has passed on writes.
         self.is_patient = False
         self.eager_until_ms = 0
+        # How far it has said that its disk has the log, and how far it was told that of ours: what both have it knows as committed.
+        self.synced_index = self.told_index = 0
 
 
 class CommitNotices:
@@ -33,6 +42,8 @@ class CommitNotices:
         self.has_news = False  # some may wait
         # When what waits is to leave at the latest; 0: nothing waits.
         self.due_ms = 0
+        # The node that has passed on writes for the next block, or SEVERAL; the only one for the newest block.  0: none.
+        self._next_origin = self._origin = 0
 
     def _listener(self, node_id: int) -> Listener:
         listener = self._listeners.get(node_id)
@@ -40,13 +51,35 @@ class CommitNotices:
             listener = self._listeners[node_id] = Listener(node_id)
         return listener
 
-    def on_message(self, node_id: int, is_patient: bool) -> None:
-        """A node has said whether nobody there waits for changes."""
-        self._listener(node_id).is_patient = is_patient
+    def on_message(self, node_id: int, reply: AppendReply) -> None:
+        """A node has said what it has, and whether nobody there waits for changes."""
+        listener = self._listener(node_id)
+        listener.is_patient = reply.is_patient
+        listener.synced_index = 0 if reply.is_rejected else reply.index
 
     def passed_on(self, node_id: int, now_ms: int) -> None:
         """A node has passed on writes of its clients."""
         self._listener(node_id).eager_until_ms = now_ms + EAGER_MS
+        self._next_origin = node_id if self._next_origin in (0, node_id) else SEVERAL
+
+    def proposed(self) -> None:
+        """A block was made of what was passed on."""
+        node_id, self._next_origin = self._next_origin, 0
+        self._origin = node_id if node_id > 0 and self._nodes.knows_synced(node_id) else 0
+
+    def prepare(self, peer: Peer, is_synced: bool) -> bool:
+        """The engine is about to wait; is_synced: its disk has all.  True: the log thread has been given something to say."""
+        if not self._origin or (synced := peer.synced_ahead(self._origin)) is None:
+            return False
+        if not is_synced:
+            self._nodes.prepare(self._origin, synced, False)
+        elif self._listener(self._origin).told_index < synced.index and self._nodes.send(self._origin, synced):
+            self.told(synced.index)
+        return not is_synced
+
+    def told(self, index: int) -> None:
+        """That was said, up to this index."""
+        self._listener(self._origin).told_index = index
 
     def send(self, node_id: int, message: Message) -> None:
         """Sends what the consensus says: blocks at once, since a disk waits for them; the news of a commit when it is time."""
@@ -68,6 +101,8 @@ class CommitNotices:
         """This node does not lead any more."""
         for listener in self._listeners.values():
             listener.news = None
+            listener.synced_index = listener.told_index = 0
+        self._next_origin = self._origin = 0
         self.has_news, self.due_ms = False, 0
 
     def tell(self, now_ms: int, members: tuple[int, ...]) -> None:
@@ -81,7 +116,8 @@ class CommitNotices:
         for listener in self._listeners.values():
             if (news := listener.news) is None:
                 continue
-            may_wait = listener.is_patient and now_ms >= listener.eager_until_ms
+            is_known = min(listener.synced_index, listener.told_index) >= news.committed_index
+            may_wait = is_known or (listener.is_patient and now_ms >= listener.eager_until_ms)
             if is_due or news.probe or not may_wait or listener.node_id not in members:
                 self._nodes.send(listener.node_id, news)
                 listener.news = None

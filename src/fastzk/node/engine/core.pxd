@@ -14,7 +14,7 @@ from fastzk.node.engine.read_index cimport ReadIndex
 from fastzk.node.engine.silence cimport Silence
 from fastzk.node.engine.snapshots cimport Snapshots
 from fastzk.node.engine.worker_updates cimport WorkerUpdates
-from fastzk.raft.messages cimport Append, AppendReply, Range
+from fastzk.raft.messages cimport Append, AppendReply, Range, Synced
 from fastzk.raft.peer cimport Peer
 from fastzk.raft.ready cimport Ready
 from fastzk.state.log_clock cimport LogClock
@@ -107,8 +107,10 @@ cdef class NodeCore:
 
     @cython.locals(following=Ready, batch=Range)
     cdef bint _carry_out(self, Ready ready) except -1
+
+    @cython.locals(is_log_changed=bint)
     cdef _hand_out(self, Ready ready)
 
     @cython.locals(batch=Range)
-    cdef _change_log(self, Ready ready)
+    cdef _follow_log(self, Ready ready)
     cpdef _apply(self, Range batch)

@@ -51,7 +51,7 @@ from fastzk.node.engine.startup import file_bytes, loaded, peer_of, recovered
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.node.process.restart import StartAnew
-from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, TimeoutNow, Vote, VoteReply
+from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.raft.ready import Ready
 from fastzk.state.founding import SoundState
 from fastzk.state.known_directories import UNHEARD
@@ -159,6 +159,9 @@ class NodeCore:
     def take_back(self) -> None:
         """The engine has waited, and now acts again: the first call of a turn, before anything is done with the links."""
         self._told_index = self._nodes.take_back() if self._has_prepared else 0
+        if self._told_index and self._was_leader:
+            self._commit_notices.told(self._told_index)
+            self._told_index = 0
 
     def append_ahead(self, message: EnsembleMessage, now_ms: int) -> None:
         """Before wake(), at the same time: what another node has said first.  If that can only be the log's next block, the disk
@@ -270,12 +273,14 @@ class NodeCore:
             self._hear_append(sender, message)
         elif isinstance(message, Forward):
             self._hear_forward(sender, message)
+        elif isinstance(message, Synced):
+            self.peer.step(message)
         else:
             self._hear_other(sender, message)
 
     def _hear_reply(self, sender: int, message: AppendReply) -> None:
         self.peer.step(message)
-        self._commit_notices.on_message(sender, message.is_patient)
+        self._commit_notices.on_message(sender, message)
         self.worker_updates.on_follower(self._now_ms)
 
     def _hear_append(self, sender: int, message: Append) -> None:
@@ -413,12 +418,15 @@ class NodeCore:
             self._commit_notices.tell(self._now_ms, self.peer.membership.ids)
 
     def prepare(self) -> None:
-        """The engine is about to wait: until wake() the log thread may acknowledge by itself what it syncs."""
-        self._has_prepared = self.writer.is_appending() and not self._vouching and not self._was_leader
-        if self._has_prepared:
+        """The engine is about to wait: until wake() the log thread may tell by itself what it syncs."""
+        self._has_prepared = self.writer.is_appending() and not self._vouching
+        if self._was_leader:
+            if self._has_prepared or self.peer.is_synced():
+                self._has_prepared = self._commit_notices.prepare(self.peer, not self._has_prepared)
+        elif self._has_prepared:
             self.peer.is_patient = self._workers.are_patient()
             if (reply := self.peer.reply_ahead()) is not None and self.peer.leader_id:
-                self._nodes.prepare(self.peer.leader_id, reply)
+                self._nodes.prepare(self.peer.leader_id, reply, not self.peer.is_commit_due())
 
     def close(self) -> None:
         """Ends in order: what was queued for the log is on the disk afterwards.  Raises LogFailed."""
@@ -457,6 +465,7 @@ class NodeCore:
 
     def _propose(self) -> bool:
         is_done, reconfigs = self.proposing.propose()
+        self._commit_notices.proposed()
         if reconfigs:
             self._reconfig.take(reconfigs, self.peer.last_index)
             self._is_reconfiguring = True
@@ -535,22 +544,23 @@ class NodeCore:
 
     def _hand_out(self, ready: Ready) -> None:
         """To the disk and to other nodes what is theirs."""
-        # First what other disks wait for: it has the longer way.
+        is_log_changed = bool(ready.append) or ready.truncate_after is not None
+        if is_log_changed:  # first: waking the log thread takes less time than a message
+            self._log_matching.hand_over(ready)
         for node_id, message in ready.messages:
             if ready.hard_state is None or not isinstance(message, Vote):
                 self._commit_notices.send(node_id, message)
-        if ready.append or ready.truncate_after is not None:
-            self._change_log(ready)
+        if is_log_changed:
+            self._follow_log(ready)
 
     def _vote_task(self, epoch: int, vote: int | None) -> Task:
         """Writes down the vote, and with it what is both committed and on our disk: a log that ends before that was shortened."""
         self._floor_index = min(self.machine.applied_index, self.log.last_index)
         return partial(self._vote.save, epoch, vote or 0, self._floor_index)
 
-    def _change_log(self, ready: Ready) -> None:
-        """Hands the log thread what it is to do, and follows the members that this brings."""
+    def _follow_log(self, ready: Ready) -> None:
+        """The log thread has been given this: follows the time and the members that it brings."""
         self._generation = ready.generation
-        self._log_matching.hand_over(ready)
         self._clock.follow(self.writer.queued_end.last_time_ms, self._now_ms)
         members = tuple([batch for batch in ready.append if batch.membership is not None])
         if members or ready.truncate_after is not None:

@@ -26,7 +26,7 @@ from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.node.engine.worker_links import MODES, WorkerLinks
 from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import StartAnew
-from fastzk.raft.messages import AppendReply, ProtocolError
+from fastzk.raft.messages import AppendReply, ProtocolError, Synced
 from fastzk.raft.settings import Limits
 from fastzk.storage._pages import keep_one_heap
 from fastzk.storage.data_directory import check_still_there
@@ -79,12 +79,15 @@ class LinkedNodes:
         """What the log thread acknowledges by."""
         return self.links.acks if self.links is not None else None
 
-    def prepare(self, node_id: int, reply: AppendReply) -> None:
+    def prepare(self, node_id: int, reply: AppendReply | Synced, is_enough: bool) -> None:
         if self.links is not None:
-            self.links.prepare(node_id, encode(reply)[0], REPLY_INDEX_AT)
+            self.links.prepare(node_id, encode(reply)[0], REPLY_INDEX_AT, is_enough)
 
     def take_back(self) -> int:
         return self.links.take_back() if self.links is not None else 0
+
+    def knows_synced(self, node_id: int) -> bool:
+        return self.links is not None and self.links.knows_synced(node_id)
 
     def heard(self) -> list[int]:
         return self.links.heard() if self.links is not None else []

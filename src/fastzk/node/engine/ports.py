@@ -21,7 +21,7 @@ from fastzk.limits import ELECTION_TICKS, PENDING_BYTES_MAX
 from fastzk.node.engine.disk_tasks import TaskThread
 from fastzk.node.engine.snapshots import SnapshotPace, SnapshotRun
 from fastzk.node.engine.worker_links import NodeStatus
-from fastzk.raft.messages import AppendReply
+from fastzk.raft.messages import AppendReply, Synced
 from fastzk.raft.settings import Limits
 from fastzk.storage.disk import Disk
 from fastzk.storage.disk_thread import DiskThread
@@ -46,12 +46,15 @@ class Nodes(Protocol):
     def acks(self) -> AckSender | None:
         """What the real log thread sends that by which prepare() gives it."""
 
-    def prepare(self, node_id: int, reply: AppendReply) -> None:
+    def prepare(self, node_id: int, reply: AppendReply | Synced, is_enough: bool) -> None:
         """From now on the log thread may send this to one, as soon as it has synced a batch, with the index that is on the disk if
-        that is less than the reply's."""
+        that is less than the reply's.  is_enough: having done so, it does not wake the engine."""
 
     def take_back(self) -> int:
         """Ends that; how far the log was synced when it was sent last, 0 if it was not."""
+
+    def knows_synced(self, node_id: int) -> bool:
+        """Whether the version of one reads a Synced."""
 
     def heard(self) -> list[int]:
         """Those that have said something of late."""
