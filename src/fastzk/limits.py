@@ -73,7 +73,9 @@ SNAPSHOT_CHUNK_BYTES = 256 << 10
 SNAPSHOT_CHUNK_BYTES_MAX = 72 << 20
 
 # What of a snapshot is written before it is synced: a flood of dirty pages would delay the log's sync beside it.
-SNAPSHOT_SYNC_BYTES = 4 << 20
+SNAPSHOT_SYNC_BYTES = 512 << 10
+# The same of one that is fetched or copied, for which somebody waits.
+COPY_SYNC_BYTES = 4 << 20
 
 # What a worker has not taken in of what was done, and its ring has no room for: one that lags so far will not catch up.
 WORKER_LAG_BYTES_MAX = 256 << 20

@@ -31,6 +31,7 @@ CHUNK_BYTES = 700
 @pytest.fixture(autouse=True)
 def _sync_often(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "SNAPSHOT_SYNC_BYTES", 2000)
+    monkeypatch.setattr(limits, "COPY_SYNC_BYTES", 2000)
 
 
 def grown(arena: Arena, index: int) -> Arena:

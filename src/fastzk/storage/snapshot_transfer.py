@@ -88,7 +88,7 @@ class Download:
         self._file.write(offset, data)
         self.offset += len(data)
         self._unsynced += len(data)
-        if self._unsynced >= limits.SNAPSHOT_SYNC_BYTES:
+        if self._unsynced >= limits.COPY_SYNC_BYTES:
             self._file.sync()
             self._unsynced = 0
         return True

@@ -22,7 +22,7 @@ class SteadyFile(BufferedWriter):
     def write(self, piece: Buffer, /) -> int:
         written = super().write(piece)
         self._unsynced_bytes += written
-        if self._unsynced_bytes >= limits.SNAPSHOT_SYNC_BYTES:
+        if self._unsynced_bytes >= limits.COPY_SYNC_BYTES:
             self.flush()
             os.fdatasync(self.fileno())
             self._unsynced_bytes = 0
