@@ -41,8 +41,12 @@ static inline void spin_pause(void) {
 #endif
 }
 
-/* Asks for a cache line ahead of its use; any address is harmless. */
-static inline void prefetch(const void *at) { __builtin_prefetch(at, 0, 3); }
+/* Asks for a cache line ahead of its use; any address is harmless.  Without the empty statement GCC takes a function that does
+ * nothing else for one without an effect, and drops its calls. */
+static inline void prefetch(const void *at) {
+    __builtin_prefetch(at, 0, 3);
+    __asm__ __volatile__("");
+}
 
 /* The numbers of the highest and the lowest bit that are set; value is not 0. */
 static inline uint32_t highest_bit(uint64_t value) { return 63u - (uint32_t)__builtin_clzll(value); }
