@@ -194,10 +194,10 @@ ANIMALS = (
         "refuses what its leader has accepted",
         "a follower takes no block above a size that the leader does not mind",
         "fastzk/wire/ensemble.py",
-        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])",
+        "    head, ranges = unpack_append(part), tuple([range_of(block) for block in rest])",
         "    if any(len(block) > 2500 for block in rest):\n"
         "        raise WireError('too large')\n"
-        "    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest])",
+        "    head, ranges = unpack_append(part), tuple([range_of(block) for block in rest])",
     ),
     Animal(
         27,

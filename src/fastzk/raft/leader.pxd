@@ -23,6 +23,7 @@ cdef class Leader:
     cdef long long _uncommitted_bytes
     cdef list _uncommitted
     cdef readonly dict progress
+    cdef dict _matched
     cdef readonly object transfer_to
     cdef long long _transfer_end_tick
     cdef bint _is_transfer_due
@@ -33,6 +34,9 @@ cdef class Leader:
     cdef object _membership
     cdef Quorum _quorum
 
+    cpdef long long next_zxid(self) except -1
+    cpdef bint is_busy(self) except -1
+
     @cython.locals(entries=Range)
     cpdef propose(self, long long count, payload, membership=*)
 
@@ -42,7 +46,7 @@ cdef class Leader:
     @cython.locals(progress=Progress)
     cpdef bint is_sync_awaited(self) except -1
 
-    @cython.locals(progress=Progress)
+    @cython.locals(progress=Progress, matched=dict, index="long long", entries=Range)
     cpdef maybe_commit(self)
 
     @cython.locals(progress=Progress, last_index="long long")

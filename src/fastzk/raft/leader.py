@@ -39,9 +39,10 @@ class Leader:
         self._tick = 0
         self._probe = 0
         self._uncommitted_bytes = 0
-        # Last index and size of each range proposed in this reign and not committed, oldest first.
-        self._uncommitted: list[tuple[int, int]] = []
+        # The ranges proposed in this reign and not committed, oldest first.
+        self._uncommitted: list[Range] = []
         self.progress: dict[int, Progress] = {}
+        self._matched: dict[int, int] = {}  # maybe_commit() fills it
         # Who shall lead next, from which tick on nobody waits for it any more, and whether it must be told (again).
         self.transfer_to: int | None = None
         self._transfer_end_tick = 0
@@ -57,11 +58,9 @@ class Leader:
         self._quorum = Quorum(self._membership)
         self._adopt()
 
-    @property
     def next_zxid(self) -> int:
         return self.epoch << COUNTER_BITS | self.counter
 
-    @property
     def is_busy(self) -> bool:
         """Whether too much is proposed and not committed."""
         return self._uncommitted_bytes >= self._limits.uncommitted_bytes_max
@@ -70,12 +69,11 @@ class Leader:
         """Appends one range to the log; pump() sends it.  A membership that it brings is in force at once."""
         assert count == 1 or self.counter > 0, f"epoch {self.epoch} opens with one entry, not {count}"
         first_index = self._log.last_index + 1
-        entries = make_range(first_index, first_index + count - 1, self.epoch, self.next_zxid, payload, membership)
+        entries = make_range(first_index, first_index + count - 1, self.epoch, self.next_zxid(), payload, membership)
         self._log.append(entries)
         self.counter += count
-        size = len(payload)
-        self._uncommitted.append((entries.last_index, size))
-        self._uncommitted_bytes += size
+        self._uncommitted.append(entries)
+        self._uncommitted_bytes += len(payload)
         if membership is not None:
             self._membership_index, self._membership = self._log.membership
             self._quorum = Quorum(membership)
@@ -162,17 +160,20 @@ class Leader:
 
     def maybe_commit(self) -> None:
         """Counts who has synced what, and commits what a quorum has."""
-        matched = {other: progress.counted_index for other, progress in self.progress.items()}
+        matched = self._matched
+        for other, progress in self.progress.items():
+            matched[other] = progress.counted_index
         matched[self._node_id] = self._log.synced_index
         index = self._quorum.reached(matched)
         if index <= self._log.committed_index or self._log.epoch_at(index) != self.epoch:
             return
         self._log.commit(index)
-        count = 0
-        while count < len(self._uncommitted) and self._uncommitted[count][0] <= index:
-            self._uncommitted_bytes -= self._uncommitted[count][1]
-            count += 1
-        del self._uncommitted[:count]
+        while self._uncommitted:
+            entries = self._uncommitted[0]
+            if entries.last_index > index:
+                break
+            self._uncommitted_bytes -= len(entries.payload)
+            del self._uncommitted[0]
 
     def synced_ahead(self, other: int) -> Synced | None:
         """What lets another node commit by itself once this node's disk has the log; None: its disk would not be enough."""
@@ -216,7 +217,7 @@ class Leader:
 
     def _may_know_less(self, probe: int) -> bool:
         """Whether a follower may have committed more than this node has, before it got this probe."""
-        return any([progress.may_have_committed(self._log.committed_index, probe) for progress in self.progress.values()])
+        return any(progress.may_have_committed(self._log.committed_index, probe) for progress in self.progress.values())
 
     def pump(self, outbox: Outbox) -> None:
         """Sends every peer what it lacks, as far as its limits allow, the news of a commit, and due heartbeats."""
@@ -272,7 +273,7 @@ class Leader:
         if progress.next_index > self._log.last_index or progress.is_behind or progress.is_paused:
             return False
         is_room = progress.inflight_bytes < self._limits.inflight_bytes_max
-        return is_room and progress.inflight_count < self._limits.inflight_count_max
+        return is_room and progress.inflight_count() < self._limits.inflight_count_max
 
     def _send(self, other: int, progress: Progress, ranges: tuple[Range, ...], outbox: Outbox) -> None:
         previous_index = progress.next_index - 1

@@ -42,10 +42,12 @@ cdef class Synced:
     cdef readonly unsigned long long directory
 
 
-cpdef check_message(message)
-cdef _check_reply(AppendReply message)
+cpdef check_message(message, long long receiver=*)
+cdef _check_origin(long long sender, long long epoch, long long receiver)
+cdef _check_synced(Synced message, long long receiver)
+cdef _check_reply(AppendReply message, long long receiver)
 
 
 @cython.locals(entries=Range, index="long long", epoch="long long", zxid="long long", last_zxid="long long", is_next=bint,
                is_epoch_kept=bint, is_epoch_begun=bint, is_inside=bint)
-cdef _check_append(Append message)
+cdef _check_append(Append message, long long receiver)

@@ -146,24 +146,39 @@ class TimeoutNow:
 Message = Vote | VoteReply | Append | AppendReply | Synced | TimeoutNow
 
 
-def check_message(message: Message) -> None:
+def check_message(message: Message, receiver: int = -1) -> None:
     """Refuses what no correct node sends, so that nothing behind this line meets it.  Raises ProtocolError."""
-    if not 0 <= message.epoch <= EPOCH_MAX:
-        raise ProtocolError(f"node {message.sender}: epoch {message.epoch} is out of bounds")
     if isinstance(message, Append):
-        _check_append(message)
+        _check_append(message, receiver)
     elif isinstance(message, AppendReply):
-        _check_reply(message)
-    elif isinstance(message, Vote) and (message.last_index < 0 or not 0 <= message.last_epoch <= message.epoch):
-        raise ProtocolError(f"node {message.sender}: {message} is no possible end of a log")
+        _check_reply(message, receiver)
+    elif isinstance(message, Synced):
+        _check_synced(message, receiver)
+    else:
+        _check_origin(message.sender, min(message.epoch, EPOCH_MAX + 1), receiver)
+        if isinstance(message, Vote) and (message.last_index < 0 or not 0 <= message.last_epoch <= message.epoch):
+            raise ProtocolError(f"node {message.sender}: {message} is no possible end of a log")
 
 
-def _check_reply(message: AppendReply) -> None:
+def _check_origin(sender: int, epoch: int, receiver: int) -> None:
+    if sender == receiver:
+        raise ProtocolError(f"a message of node {sender}, which is this one")
+    if epoch >> 31:  # below 0, or above EPOCH_MAX
+        raise ProtocolError(f"node {sender}: its epoch is out of bounds, which are 0 and {EPOCH_MAX}")
+
+
+def _check_synced(message: Synced, receiver: int) -> None:
+    _check_origin(message.sender, message.epoch, receiver)
+
+
+def _check_reply(message: AppendReply, receiver: int) -> None:
+    _check_origin(message.sender, message.epoch, receiver)
     if message.index < 0 or message.hint_index < 0:
         raise ProtocolError(f"node {message.sender}: {message} has a negative index")
 
 
-def _check_append(message: Append) -> None:
+def _check_append(message: Append, receiver: int) -> None:
+    _check_origin(message.sender, message.epoch, receiver)
     index, epoch, zxid = message.previous_index, message.previous_epoch, -1
     if index < 0 or message.committed_index < 0 or not 0 <= epoch <= message.epoch:
         raise ProtocolError(f"node {message.sender}: Append after index {index} of epoch {epoch} in {message.epoch}")

@@ -158,12 +158,12 @@ class Peer(Elector):
     @property
     def next_zxid(self) -> int:
         """First zxid of the next range to propose.  Raises NotLeader."""
-        return self._leading().next_zxid
+        return self._leading().next_zxid()
 
     @property
     def is_busy(self) -> bool:
         """Whether propose() would raise Busy."""
-        return self._leader is not None and (self._leader.is_busy or self.is_transferring)
+        return self._leader is not None and (self._leader.is_busy() or self.is_transferring)
 
     def _progress(self) -> dict[int, Progress]:
         """What is known of the other nodes' logs; nothing unless this peer leads."""
@@ -206,20 +206,18 @@ class Peer(Elector):
     def step(self, message: Message) -> None:
         """Takes a message of another node.  Raises ProtocolError, and changes nothing, if no correct node sends it."""
         self._is_stirred = True
-        if message.sender == self.node_id:
-            raise ProtocolError(f"a message of node {message.sender}, which is this one")
-        check_message(message)
-        if isinstance(message, Append):
+        check_message(message, self.node_id)
+        if type(message) is Append:
             self._on_append(message)
-        elif isinstance(message, AppendReply):
+        elif type(message) is AppendReply:
             self._on_append_reply(message)
-        elif isinstance(message, Synced):
+        elif type(message) is Synced:
             self._on_synced(message)
         elif isinstance(message, Vote):
             self._on_vote(message)
         elif isinstance(message, VoteReply):
             self._on_vote_reply(message)
-        else:
+        elif isinstance(message, TimeoutNow):
             self._on_timeout_now(message)
 
     def is_next(self, message: Append) -> bool:
@@ -300,9 +298,9 @@ class Peer(Elector):
         self._is_stirred = True
         assert count > 0, f"a range of {count} entries"
         leader = self._leading()
-        if self.is_transferring:
+        if leader.transfer_to is not None:
             raise Busy(f"node {leader.transfer_to} is to lead")
-        if leader.is_busy:
+        if leader.is_busy():
             raise Busy(f"more than {self._limits.uncommitted_bytes_max} bytes are proposed and not committed")
         if leader.counter + count - 1 > self._limits.counter_max:
             # It steps down, and asks for the next epoch if it may.

@@ -1,5 +1,7 @@
 """The types of progress.py for the compiler; what things mean stands there."""
 
+cimport cython
+
 
 cdef class Progress:
     cdef public long long match_index
@@ -27,9 +29,12 @@ cdef class Progress:
     cdef list _inflight
     cdef public long long inflight_bytes
 
+    cpdef Py_ssize_t inflight_count(self) except -1
     cpdef probe(self, long long next_index)
     cpdef sent(self, long long last_index, long long size)
     cpdef had(self, long long index, long long probe)
     cpdef bint may_have_committed(self, long long index, long long probe) except -1
     cpdef heard(self, long long tick, long long probe, bint is_sound)
+
+    @cython.locals(last_index="long long", size="long long", is_news=bint)
     cpdef bint accepted(self, long long index, long long probe, bint is_sound) except -1

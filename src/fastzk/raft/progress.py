@@ -60,7 +60,6 @@ class Progress:
         self._inflight: list[tuple[int, int]] = []
         self.inflight_bytes = 0
 
-    @property
     def inflight_count(self) -> int:
         """Appends with ranges that are not acknowledged yet."""
         return len(self._inflight)
@@ -103,8 +102,12 @@ class Progress:
         if self.is_probing:
             self.is_probing = False
             self.is_paused = False
-        while self._inflight and self._inflight[0][0] <= index:
-            self.inflight_bytes -= self._inflight.pop(0)[1]
+        while self._inflight:
+            last_index, size = self._inflight[0]
+            if last_index > index:
+                break
+            self.inflight_bytes -= size
+            del self._inflight[0]
         if index > self.match_index:
             self.match_index = index
             self.next_index = max(self.next_index, index + 1)

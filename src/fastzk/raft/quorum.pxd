@@ -7,5 +7,7 @@ cdef class Quorum:
     cdef readonly tuple voters
     cdef tuple _groups
 
-    @cython.locals(reached=list, lowest="long long", value="long long", group=tuple, size=Py_ssize_t)
+    @cython.locals(
+        lowest="long long", highest="long long", value="long long", reached="long long", group=tuple, size=Py_ssize_t,
+        count=Py_ssize_t)
     cpdef long long reached(self, dict values) except? -1

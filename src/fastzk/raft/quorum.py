@@ -32,11 +32,18 @@ class Quorum:
         """The highest value that a quorum has reached.  A voter without a value has reached 0."""
         lowest = -1
         for group, size in self._groups:
-            reached = [values.get(voter, 0) for voter in group]
-            reached.sort()
-            value = reached[len(group) - size]
-            if lowest < 0 or value < lowest:
-                lowest = value
+            # Voters are few: counting them takes less than a list to sort.
+            highest = 0
+            for voter in group:
+                value, count = values.get(voter, 0), 0
+                if value > highest:
+                    for other in group:
+                        reached = values.get(other, 0)
+                        count += reached >= value
+                if count >= size:
+                    highest = value
+            if lowest < 0 or highest < lowest:
+                lowest = highest
         return lowest
 
     def tally(self, votes: Mapping[int, bool]) -> Tally:

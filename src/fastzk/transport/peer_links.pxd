@@ -37,13 +37,15 @@ cdef class Links:
     cdef double _crowded_until_s
     cdef double _crowded_told_s
 
-    @cython.locals(dialer=Dialer, connection=Connection)
-    cpdef bint send(self, peer, parts) except -1
-    cdef bytes _head(self, sequence)
+    @cython.locals(dialer=Dialer, connection=Connection, sequence="unsigned long long")
+    cpdef bint send(self, long long peer, parts) except -1
+    cdef bytes _head(self, unsigned long long sequence)
 
-    @cython.locals(dialer=Dialer, connection=Connection)
-    cpdef prepare(self, peer, bytes reply, size_t index_at, bint is_enough=*)
-    cpdef take_back(self)
+    @cython.locals(dialer=Dialer, connection=Connection, sequence="unsigned long long")
+    cpdef prepare(self, long long peer, bytes reply, size_t index_at, bint is_enough=*)
+
+    @cython.locals(count="unsigned long long", sequence="unsigned long long")
+    cpdef long long take_back(self) except -1
 
     @cython.locals(connection=Connection, sender="long long", now_s=double, messages=list, message=list)
     cpdef list receive(self, list ready)
@@ -59,7 +61,7 @@ cdef class Links:
     cdef long long _accept(self, Connection connection, list message, double now_s) except -1
 
     @cython.locals(inbound=Inbound)
-    cpdef directory(self, peer)
+    cpdef unsigned long long directory(self, peer) except? 0
 
     @cython.locals(inbound=Inbound)
     cpdef bint knows_askers(self, peer) except -1

@@ -124,10 +124,10 @@ class Links:
         connection = dialer.connection if dialer is not None else None
         if connection is None:
             return False
-        sequence = self._sequence[peer] + 1
-        if not connection.send(self._head(sequence), parts):
+        sequence = self._sequence[peer]
+        if not connection.send(self._head(sequence + 1), parts):
             return False
-        self._sequence[peer] = sequence
+        self._sequence[peer] = sequence + 1
         return True
 
     def _head(self, sequence: int) -> bytes:
@@ -137,15 +137,16 @@ class Links:
         """Lets the log thread send an acknowledgement to a node until take_back(), as _ack_sender.pxd has it."""
         dialer = self._dialers.get(peer)
         connection = dialer.connection if dialer is not None else None
-        head = self._head(self._sequence[peer] + 1)
-        if connection is not None and self.acks.prepare(connection, head, reply, index_at, is_enough):
+        sequence = self._sequence[peer]
+        if connection is not None and self.acks.prepare(connection, self._head(sequence + 1), reply, index_at, is_enough):
             self._prepared_for = peer
 
     def take_back(self) -> int:
         """Ends that, before anything else is done here; where the log on the disk ended when it was sent last, 0 if it was not."""
         count = self.acks.take_back()
         if count:
-            self._sequence[self._prepared_for] += count
+            sequence = self._sequence[self._prepared_for]
+            self._sequence[self._prepared_for] = sequence + count
         return self.acks.told_index
 
     def send_all(self, parts: Sequence[bytes]) -> None:
@@ -391,7 +392,7 @@ class Links:
         """The sender of a message whose head is good and new, else 0."""
         head = self._head_heard
         is_head = bool(message) and head.take(message[0])
-        if len(message) < 2 or len(message[0]) != HEAD_BYTES:
+        if len(message) < 2 or (not is_head and len(message[0]) != HEAD_BYTES):
             self.complain("somebody", f"{len(message)} parts, and no head of {HEAD_BYTES} bytes")
             return 0
         sender, history = head.sender, head.history

@@ -1,6 +1,6 @@
 """See _heads.pyx."""
 
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 
 
 cdef class AppendHead:
@@ -28,7 +28,17 @@ cdef class SyncedHead:
     cdef readonly uint64_t directory
 
 
+cdef class ForwardHead:
+    cdef readonly uint32_t count
+    cdef readonly int64_t epoch
+
+
+cpdef AppendHead unpack_append(bytes part)
+cpdef ReplyHead unpack_reply(bytes part)
+cpdef SyncedHead unpack_synced(bytes part)
+cpdef ForwardHead unpack_forward(bytes part)
 cpdef bytes pack_append(int64_t epoch, int64_t previous_index, int64_t previous_epoch, int64_t committed_index, int64_t probe)
 cpdef bytes pack_reply(bint is_rejected, bint is_sound, bint is_patient, int64_t epoch, int64_t index, int64_t hint_index,
                        int64_t hint_epoch, int64_t probe)
 cpdef bytes pack_synced(int64_t epoch, int64_t index, uint64_t directory)
+cpdef bytes pack_forward(uint32_t count, int64_t epoch)

@@ -31,7 +31,16 @@ from fastzk._core.apply.blocks import BlockDamaged, count_entries
 from fastzk.raft.making import make_append, make_reply, make_synced
 from fastzk.raft.messages import Append, AppendReply, Message, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.state.founding import SoundState
-from fastzk.wire._heads import AppendHead, ReplyHead, SyncedHead, pack_append, pack_reply, pack_synced
+from fastzk.wire._heads import (
+    pack_append,
+    pack_forward,
+    pack_reply,
+    pack_synced,
+    unpack_append,
+    unpack_forward,
+    unpack_reply,
+    unpack_synced,
+)
 from fastzk.wire.blocks import range_of
 from fastzk.wire.maintenance_messages import CARE_FIRST, CareMessage, decode_care, encode_care
 
@@ -43,7 +52,6 @@ _VOTE = struct.Struct("<BBQQQ")
 _VOTE_REPLY = struct.Struct("<BBBQ")
 _ASKER = struct.Struct("<Q")
 REPLY_INDEX_AT = 10  # in an APPEND_REPLY, and in a SYNCED
-_FORWARD = struct.Struct("<BIQ")
 _TIMEOUT_NOW = struct.Struct("<BQ")
 _COMMITTED = struct.Struct("<BQQ")
 _BARE = struct.Struct("<B")
@@ -56,13 +64,20 @@ class WireError(ValueError):
     """Bytes from another node that make no sense."""
 
 
-@dataclass(frozen=True)
+@dataclass
 class Forward:
     """Writes of a follower's clients, for the leader of this epoch and no other."""
 
     count: int
     entries: bytes
     epoch: int
+
+
+def make_forward(count: int, entries: bytes, epoch: int) -> Forward:
+    """A Forward, as raft/making.py makes its values."""
+    made = Forward.__new__(Forward)
+    made.count, made.entries, made.epoch = count, entries, epoch
+    return made
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +123,11 @@ def encode(message: EnsembleMessage) -> list[bytes]:
     if isinstance(message, Synced):
         return [_encode_synced(message)]
     if isinstance(message, Forward):
-        return [_FORWARD.pack(FORWARD, message.count, message.epoch), message.entries]
+        return _encode_forward(message)
+    return _encode_seldom(message)
+
+
+def _encode_seldom(message: Vote | VoteReply | TimeoutNow | Touch | Resend | Committed | Present | CareMessage) -> list[bytes]:
     match message:
         case Vote():
             flags = message.is_pre | message.is_transfer << 1
@@ -154,19 +173,30 @@ def _encode_synced(message: Synced) -> bytes:
     return pack_synced(message.epoch, message.index, message.directory)
 
 
+def _encode_forward(message: Forward) -> list[bytes]:
+    return [pack_forward(message.count, message.epoch), message.entries]
+
+
+def _decode_forward(part: bytes, entries: bytes) -> Forward:
+    head = unpack_forward(part)
+    if count_entries(entries) != head.count:
+        raise WireError(f"FORWARD announces {head.count} entries and holds others")
+    return make_forward(head.count, entries, head.epoch)
+
+
 def _decode_synced(part: bytes, sender: int) -> Synced:
-    head = SyncedHead(part)
+    head = unpack_synced(part)
     return make_synced(sender, head.epoch, head.index, head.directory)
 
 
 def _decode_append(part: bytes, rest: list[bytes], sender: int) -> Append:
-    head, ranges = AppendHead(part), tuple([range_of(block) for block in rest]) if rest else ()
+    head, ranges = unpack_append(part), tuple([range_of(block) for block in rest]) if rest else ()
     previous_index, previous_epoch = head.previous_index, head.previous_epoch
     return make_append(sender, head.epoch, previous_index, previous_epoch, ranges, head.committed_index, head.probe)
 
 
 def _decode_reply(part: bytes, sender: int, directory: int) -> AppendReply:
-    head = ReplyHead(part)
+    head = unpack_reply(part)
     epoch, index, probe, is_rejected, is_sound = head.epoch, head.index, head.probe, head.is_rejected, head.is_sound
     hint_index, hint_epoch = head.hint_index, head.hint_epoch
     return make_reply(sender, epoch, is_rejected, index, hint_index, hint_epoch, probe, is_sound, head.is_patient, directory)
@@ -198,53 +228,56 @@ def decode(parts: list[bytes], sender: int, directory: int = 0, knows_askers: bo
             case 11:
                 _expect_parts(rest, 0)
                 return _decode_synced(head, sender)
-            case 1:
-                _expect_parts(rest, 0)
-                _, flags, epoch, last_index, last_epoch = _VOTE.unpack(head)
-                return Vote(sender, epoch, last_index, last_epoch, *_two_flags(flags), directory if knows_askers else 0)
-            case 2:
-                _expect_parts(rest, 0)
-                return _decode_vote_reply(head, sender, directory, knows_askers)
             case 5:
                 _expect_parts(rest, 1)
-                _, count, epoch = _FORWARD.unpack(head)
-                if count_entries(rest[0]) != count:
-                    raise WireError(f"FORWARD announces {count} entries and holds others")
-                return Forward(count, rest[0], epoch)
-            case 6:
-                _expect_parts(rest, 1)
-                if len(rest[0]) % 8:
-                    raise WireError(f"TOUCH with {len(rest[0])} bytes of session ids, not a multiple of 8")
-                return Touch(rest[0])
-            case 7:
-                _expect_parts(rest, 0)
-                _BARE.unpack(head)
-                return Resend()
-            case 8:
-                _expect_parts(rest, 2)
-                _, state, uid, count = _PRESENT.unpack_from(head)
-                uids = tuple(_UID.iter_unpack(head[_PRESENT.size :]))
-                if len(uids) != count or state >= len(_STATES):
-                    raise WireError(f"PRESENT announces {count} nodes and tells of {len(uids)}")
-                return Present(_text(rest[0]), _text(rest[1]), uid, _STATES[state], uids)
-            case 9:
-                _expect_parts(rest, 0)
-                _, epoch = _TIMEOUT_NOW.unpack(head)
-                return TimeoutNow(sender, epoch)
-            case 10:
-                _expect_parts(rest, 0)
-                _, question, index = _COMMITTED.unpack(head)
-                return Committed(question, index)
-            case kind if kind >= CARE_FIRST:
-                return decode_care(head, rest)
-            case kind:
-                raise WireError(f"message of unknown kind {kind}")
+                return _decode_forward(head, rest[0])
+            case _:
+                return _decode_seldom(head, rest, sender, directory, knows_askers)
     except (struct.error, BlockDamaged, OverflowError) as error:
         raise WireError(f"message of kind {head[0]}: {error}") from error
     except WireError:
         raise
     except ValueError as error:
         raise WireError(f"message of kind {head[0]}: {error}") from error
+
+
+def _decode_seldom(head: bytes, rest: list[bytes], sender: int, directory: int, knows_askers: bool) -> EnsembleMessage:
+    match head[0]:
+        case 1:
+            _expect_parts(rest, 0)
+            _, flags, epoch, last_index, last_epoch = _VOTE.unpack(head)
+            return Vote(sender, epoch, last_index, last_epoch, *_two_flags(flags), directory if knows_askers else 0)
+        case 2:
+            _expect_parts(rest, 0)
+            return _decode_vote_reply(head, sender, directory, knows_askers)
+        case 6:
+            _expect_parts(rest, 1)
+            if len(rest[0]) % 8:
+                raise WireError(f"TOUCH with {len(rest[0])} bytes of session ids, not a multiple of 8")
+            return Touch(rest[0])
+        case 7:
+            _expect_parts(rest, 0)
+            _BARE.unpack(head)
+            return Resend()
+        case 8:
+            _expect_parts(rest, 2)
+            _, state, uid, count = _PRESENT.unpack_from(head)
+            uids = tuple(_UID.iter_unpack(head[_PRESENT.size :]))
+            if len(uids) != count or state >= len(_STATES):
+                raise WireError(f"PRESENT announces {count} nodes and tells of {len(uids)}")
+            return Present(_text(rest[0]), _text(rest[1]), uid, _STATES[state], uids)
+        case 9:
+            _expect_parts(rest, 0)
+            _, epoch = _TIMEOUT_NOW.unpack(head)
+            return TimeoutNow(sender, epoch)
+        case 10:
+            _expect_parts(rest, 0)
+            _, question, index = _COMMITTED.unpack(head)
+            return Committed(question, index)
+        case kind if kind >= CARE_FIRST:
+            return decode_care(head, rest)
+        case kind:
+            raise WireError(f"message of unknown kind {kind}")
 
 
 def _two_flags(flags: int) -> tuple[bool, bool]:

@@ -19,7 +19,7 @@ from fastzk.raft.peer cimport Peer
 from fastzk.raft.ready cimport Ready
 from fastzk.state.log_clock cimport LogClock
 from fastzk.storage.log cimport Done, LogWriter
-from fastzk.wire.ensemble cimport Forward
+from fastzk.wire.ensemble cimport Forward, make_forward
 
 cdef long long READ, TOUCH, WRITES
 

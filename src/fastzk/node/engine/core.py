@@ -61,7 +61,7 @@ from fastzk.storage.disk_thread import Task
 from fastzk.storage.log import LogWriter
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.wire.clock_messages import Clock
-from fastzk.wire.ensemble import Committed, EnsembleMessage, Forward, Present, Resend, Touch
+from fastzk.wire.ensemble import Committed, EnsembleMessage, Forward, Present, Resend, Touch, make_forward
 from fastzk.wire.maintenance_messages import Ask, Load, Offer, Piece, Rejoin, Sample
 
 logger = logging.getLogger("fastzk.engine")
@@ -205,7 +205,8 @@ class NodeCore:
         self._is_log_left = False
         if (done := self.writer.take_done()) is None:
             return False
-        self.peer.is_patient = self._workers.are_patient()
+        if done.last_index > self._told_index and not self.peer.is_leading():  # it is to be acknowledged
+            self.peer.is_patient = self._workers.are_patient()
         self.peer.synced(done.last_index, done.epoch, self._generation, done.last_index <= self._told_index)
         self._tells.synced(done.syncs, done.sync_ns)
         if self.history.is_due:
@@ -451,7 +452,7 @@ class NodeCore:
         while self._pending:
             count, entries = self._pending.take_joined()
             # Without a leader they are dropped: the round that the next one begins brings them back.
-            if leader_id and not self._nodes.send(leader_id, Forward(count, entries, self.peer.epoch)):
+            if leader_id and not self._nodes.send(leader_id, make_forward(count, entries, self.peer.epoch)):
                 self.worker_updates.lose()
 
     def is_gathering(self) -> bool:

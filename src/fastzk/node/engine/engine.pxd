@@ -25,14 +25,15 @@ cdef class Engine:
     cdef Waiter _waiter
     cdef LinkedNodes _nodes
     cdef object _tells
-    cdef object _tells_fd
     cdef NodeCore _core
     cdef object _huge_pages
     cdef object _empty_pages
     cdef long long _ticks
 
-    @cython.locals(core=NodeCore, links=Links, heard=list)
+    @cython.locals(core=NodeCore, links=Links, heard=list, ready=list)
     cdef _turn(self)
+
+    @cython.locals(parts=list)
     cdef list _receive(self, Links links, list ready)
     cdef _hear_nodes(self, Links links, list heard)
     cdef _hear_workers(self)

@@ -151,8 +151,7 @@ class Engine:
         self._huge_pages = HugePages(region, arena)
         self._empty_pages = EmptyPages(region, arena)
         self._ticks = 0
-        self._tells_fd = self._tells.fd
-        self._waiter.add(self._tells_fd, self._tells_fd)
+        self._waiter.add(self._tells.fd, self._tells)
         for waker in (self._workers.waker, self._core.writer.fd, self._core.promises.fd, self._core.files.fd):
             self._waiter.add_waker(waker)
 
@@ -219,8 +218,9 @@ class Engine:
             self._say_serving()
         if self._is_leaving and not self._has_said_handed_over:
             self._hand_over(_monotonic_ms())
-        if ready and self._tells_fd in ready:
-            self._tells.on_message(core.is_leader, core.session_clock.table, core.session_clock.session_ms)
+        for source in ready:
+            if source is self._tells:
+                self._tells.on_message(core.is_leader, core.session_clock.table, core.session_clock.session_ms)
 
     def _on_tick(self) -> None:
         self._ticks += 1

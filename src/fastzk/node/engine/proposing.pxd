@@ -1,5 +1,6 @@
 """The types of proposing.py for the compiler; what things mean stands there."""
 
+cimport cython
 from fastzk._core.apply.blocks cimport first_op, seal, take_reconfigs
 from fastzk.node.engine.pending_writes cimport Pending
 from fastzk.raft.peer cimport Peer
@@ -24,6 +25,8 @@ cdef class Proposing:
     cpdef bint may_propose(self) except -1
     cpdef bint is_gathering(self) except -1
     cpdef long long due_ms(self) except -1
+
+    @cython.locals(entries=list, reconfigs=list, found=list, count="long long", rest_count="long long")
     cpdef tuple propose(self)
-    cpdef propose_block(self, list entries, count)
-    cpdef seal(self, list entries, count, kind=*)
+    cpdef propose_block(self, list entries, long long count)
+    cpdef bytes seal(self, list entries, long long count, int kind=*)

@@ -3,8 +3,12 @@
 from fastzk._core.apply.blocks cimport first_op
 from fastzk._core.apply.machine cimport Machine
 from fastzk.raft.peer cimport Peer
+from fastzk.wire.ensemble cimport Forward
 
 cdef long long _SYNC
+
+
+cpdef question_of(Forward message)
 
 
 cdef class ReadIndex:
@@ -20,6 +24,6 @@ cdef class ReadIndex:
     cdef list _due
 
     cpdef ask(self, long long now_ms)
-    cpdef on_question(self, sender, message)
+    cpdef bint on_question(self, sender, Forward message) except -1
     cpdef on_answer(self, number, index)
     cpdef tell(self)

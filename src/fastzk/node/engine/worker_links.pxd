@@ -2,8 +2,10 @@
 
 cimport cython
 from fastzk._core.apply.blocks cimport has_answers
-from fastzk.node.engine._link_head cimport link_head
+from fastzk.node.engine._link_head cimport Said, link_head, take_said
 from fastzk.transport._ring cimport Ring
+
+cdef Py_ssize_t MESSAGES_PER_TURN_MAX
 
 
 cdef class NodeStatus:
@@ -35,8 +37,7 @@ cdef class WorkerLinks:
     @cython.locals(ring=Ring)
     cpdef bint may_sleep(self) except -1
 
-    @cython.locals(ring=Ring, back=Ring, place=Py_ssize_t, worker=_Worker, message=bytes, incarnation="unsigned long long",
-                   sequence="unsigned long long")
+    @cython.locals(ring=Ring, back=Ring, place=Py_ssize_t, worker=_Worker, said=Said)
     cpdef list receive(self)
 
     cpdef bint has_changes(self) except -1

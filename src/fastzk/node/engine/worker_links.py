@@ -12,13 +12,12 @@ from dataclasses import dataclass
 
 from fastzk._core.apply.blocks import has_answers
 from fastzk.limits import MESSAGES_PER_TURN_MAX, WORKER_LAG_BYTES_MAX
-from fastzk.node.engine._link_head import link_head
+from fastzk.node.engine._link_head import link_head, take_said
 from fastzk.transport._ring import Ring
 from fastzk.transport.rings import SharedRings, map_rings
 
 LINK = struct.Struct("<HHIQQQQ")
 LINK_BYTES = LINK.size
-_unpack_link = LINK.unpack_from
 STATUS = struct.Struct("<QIHH")
 HELLO, WELCOME, WRITES, TOUCH, READ, STATUS_KIND, COMMIT = range(1, 8)
 LOOKING, FOLLOWER, LEADER, STANDALONE, OBSERVER = range(5)
@@ -86,18 +85,19 @@ class WorkerLinks:
             back.flush()
             if ring.is_drained():
                 continue
-            for message in ring.receive(MESSAGES_PER_TURN_MAX):
-                kind, number, count, incarnation, sequence, _, round_ = _unpack_link(message)
-                worker = self._workers.get(number)
-                if kind == HELLO:
-                    self._take_in(place, number, incarnation, sequence)
+            for _ in range(MESSAGES_PER_TURN_MAX):
+                if (said := take_said(ring)) is None:
+                    break
+                worker = self._workers.get(said.worker)
+                if said.kind == HELLO:
+                    self._take_in(place, said.worker, said.incarnation, said.sequence)
                     continue
-                if worker is None or worker.incarnation != incarnation:
+                if worker is None or worker.incarnation != said.incarnation:
                     continue  # it was given up and will see that by itself
-                if sequence != worker.heard + 1:
+                if said.sequence != worker.heard + 1:
                     self.has_hole = True
-                worker.heard = sequence
-                heard.append((kind, number, count, round_, message[LINK_BYTES:]))
+                worker.heard = said.sequence
+                heard.append((said.kind, said.worker, said.count, said.round, said.payload))
         return heard
 
     def _take_in(self, place: int, number: int, incarnation: int, sequence: int) -> None:
