@@ -4,6 +4,7 @@ themselves, and nobody believes in a lock that is gone.
 Method: the pages docs/backup.md and docs/recovery.md, command by command, on real nodes with clients that stay."""
 
 import contextlib
+import shutil
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -121,6 +122,31 @@ def test_a_majority_that_is_gone_is_replaced_as_the_manual_says(disk: Path) -> N
             assert client.get("/app/db")[0] == b"postgres://db1"
         ensemble.restart(first)
         assert ensemble.digest()
+
+
+def test_so_is_one_that_runs_and_has_lost_its_data(disk: Path) -> None:
+    with GrowingEnsemble(3, disk) as ensemble:
+        with kazoo_client(ensemble.node(1).zk_host, SESSION_S) as client:
+            client.create("/app/db", b"postgres://db1", makepath=True)
+        wait_for(lambda: ensemble.digest(), SERVE_S_MAX, "all nodes to have it")
+        first, *others = ensemble.nodes
+        for node in others:
+            node.kill9()
+        for node in others:
+            shutil.rmtree(node.data_dir)
+            node.start()
+        for node in others:
+            wait_for(lambda node=node: "itself does not count" in node.log_path.read_text(), SERVE_S_MAX, "it to say so")
+        wait_for(lambda: not any(node.mode() for node in ensemble.nodes), SERVE_S_MAX, "nobody to serve")
+        for node in others:
+            node.stop()
+        hosts = Hosts(ensemble, {})
+        for number, command in commands("recovery.md"):
+            hosts.do(number, command)
+        ensemble.wait_all_serving()
+        first.kill9()
+        with kazoo_client(",".join(node.zk_host for node in others), SESSION_S) as client:
+            assert client.get("/app/db")[0] == b"postgres://db1"
 
 
 def test_a_node_that_was_not_restored_keeps_the_others_from_beginning_without_the_data(disk: Path, tmp_path: Path) -> None:
