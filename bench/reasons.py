@@ -17,8 +17,8 @@ REASONS = {
     ),
     "one write": (
         "A write passes through six threads of two nodes, and through ten of three where its client is a follower's. These "
-        "hand-overs and the syncs alone take half of its time; the other half are the engines' loops, each of which finds "
-        "other processes' memory in the caches: a follower's runs through 170 KB of code for one write. Next: a loop without "
+        "hand-overs and the syncs alone take most of its time; the rest are the engines' loops, each of which finds "
+        "other processes' memory in the caches: a leader's runs through 170 KB of code for one write. Next: a loop without "
         "Python objects, in code that stands together."
     ),
     "encryption": (
