@@ -23,13 +23,17 @@ def far_world(voters: int = 3) -> Calm:
     return Calm(change)
 
 
-def ways_of_a_write(world: Calm, host: Host) -> int:
-    """How many of them pass until a node has applied a write of its own."""
+def write(host: Host) -> None:
     assert host.core is not None
     number, worker = next(iter(host.workers.items()))
     entry = make_entry(OpCode.SYNC, b"\0\0\0\1/", session_id=SESSION, serial=1, node_id=host.node_id, worker=number)
-    before, began_us = applied_index(host), world.heap.now_us
     host.on_worker_message(worker, WRITES, 1, host.core.worker_updates.round, entry)
+
+
+def ways_of_a_write(world: Calm, host: Host) -> int:
+    """How many of them pass until a node has applied a write of its own."""
+    before, began_us = applied_index(host), world.heap.now_us
+    write(host)
     while applied_index(host) == before and world.heap.now_us < began_us + 10 * WAY_US:
         world.run_for(0.001)
     ways = (world.heap.now_us - began_us) // WAY_US
@@ -40,6 +44,19 @@ def ways_of_a_write(world: Calm, host: Host) -> int:
 def test_each_of_three_nodes_takes_two() -> None:
     world = far_world()
     assert [ways_of_a_write(world, host) for host in world.hosts.values()] == [2, 2, 2]
+
+
+def test_so_do_both_followers_while_they_write_all_the_time() -> None:
+    world = far_world()
+    followers, before = world.followers(), applied_index(world.leader_host())
+    count = 200
+    for _ in range(count):
+        for host in followers:
+            write(host)
+        world.run_for(0.001)
+    for host in followers:
+        behind_us = (count - (applied_index(host) - before) // len(followers)) * 1000
+        assert behind_us // WAY_US == 2
 
 
 def test_a_follower_of_five_takes_four() -> None:

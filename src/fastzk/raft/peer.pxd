@@ -29,6 +29,7 @@ cdef class Peer(Elector):
     cpdef epoch_at(self, long long index)
     cpdef bint is_settled(self) except -1
     cpdef bint is_synced(self) except -1
+    cpdef bint is_commit_late(self) except -1
     cpdef step(self, message)
     cpdef bint is_next(self, append_t message) except -1
     cpdef propose(self, long long count, payload)

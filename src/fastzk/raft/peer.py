@@ -125,6 +125,10 @@ class Peer(Elector):
         """Whether all that its log holds is on its disk."""
         return self._log.synced_index == self._log.last_index
 
+    def is_commit_late(self) -> bool:
+        """Whether a range is on its disk and not committed, though there is another behind it."""
+        return self._log.committed_index < self._log.synced_index < self._log.last_index
+
     @property
     def committed_index(self) -> int:
         return self._log.committed_index

@@ -1,6 +1,7 @@
 """The types of commit_notices.py for the compiler; what things mean stands there."""
 
 cimport cython
+from fastzk.raft.making cimport make_synced
 from fastzk.raft.messages cimport Append, AppendReply, Synced
 from fastzk.raft.peer cimport Peer
 
@@ -34,7 +35,10 @@ cdef class CommitNotices:
     cpdef proposed(self)
 
     @cython.locals(synced=Synced)
-    cpdef bint prepare(self, Peer peer, bint is_synced) except -1
+    cpdef bint prepare(self, Peer peer, bint is_synced, long long now_ms) except -1
+
+    @cython.locals(listener=Listener, synced=Synced, index="long long")
+    cdef _tell_synced(self, Peer peer, long long now_ms)
     cpdef told(self, long long index)
     cpdef send(self, node_id, message)
 

@@ -6,7 +6,8 @@ results depend on it; to any other after NEWS_MS_MAX at the latest.
 
 A follower whose writes alone have come from other nodes for the newest block need not wait for the news at all: the leader's log
 thread tells it when the block is on this disk, and it commits by itself once it is on its own.  That spares it the way here and
-back.  Where several wait, another block is about to follow and bring the news, and more messages would only cost.
+back.  Where several wait, another block is about to follow and bring the news, and more messages would only cost; unless that one
+has left without it, as where nodes are far apart.  Then each is told of the blocks before it.
 
 Rule: what is newer makes older news superfluous, but a heartbeat (its probe is not 0) is to be answered, and always leaves."""
 
@@ -14,6 +15,7 @@ from __future__ import annotations
 
 from fastzk.limits import EAGER_MS, NEWS_MS_MAX
 from fastzk.node.engine.ports import Nodes
+from fastzk.raft.making import make_synced
 from fastzk.raft.messages import Append, AppendReply, Message
 from fastzk.raft.peer import Peer
 
@@ -67,8 +69,10 @@ class CommitNotices:
         node_id, self._next_origin = self._next_origin, 0
         self._origin = node_id if node_id > 0 and self._nodes.knows_synced(node_id) else 0
 
-    def prepare(self, peer: Peer, is_synced: bool) -> bool:
+    def prepare(self, peer: Peer, is_synced: bool, now_ms: int) -> bool:
         """The engine is about to wait; is_synced: its disk has all.  True: the log thread has been given something to say."""
+        if peer.is_commit_late():
+            self._tell_synced(peer, now_ms)
         if not self._origin or (synced := peer.synced_ahead(self._origin)) is None:
             return False
         if not is_synced:
@@ -76,6 +80,16 @@ class CommitNotices:
         elif self._listener(self._origin).told_index < synced.index and self._nodes.send(self._origin, synced):
             self.told(synced.index)
         return not is_synced
+
+    def _tell_synced(self, peer: Peer, now_ms: int) -> None:
+        """Tells all who have passed on writes how far this node's disk is."""
+        index = peer.synced_index
+        for node_id, listener in self._listeners.items():
+            if listener.told_index >= index or now_ms >= listener.eager_until_ms or not self._nodes.knows_synced(node_id):
+                continue
+            synced = peer.synced_ahead(node_id)
+            if synced is not None and self._nodes.send(node_id, make_synced(synced.sender, synced.epoch, index, synced.directory)):
+                listener.told_index = index
 
     def told(self, index: int) -> None:
         """That was said, up to this index."""

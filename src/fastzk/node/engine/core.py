@@ -423,7 +423,7 @@ class NodeCore:
         self._has_prepared = self.writer.is_appending() and not self._vouching
         if self._was_leader:
             if self._has_prepared or self.peer.is_synced():
-                self._has_prepared = self._commit_notices.prepare(self.peer, not self._has_prepared)
+                self._has_prepared = self._commit_notices.prepare(self.peer, not self._has_prepared, self._now_ms)
         elif self._has_prepared:
             self.peer.is_patient = self._workers.are_patient()
             if (reply := self.peer.reply_ahead()) is not None and self.peer.leader_id:
