@@ -12,7 +12,7 @@ from select import select
 import pytest
 
 from fastzk.node.engine.disk_tasks import DiskTasks
-from fastzk.node.engine.slow_disk import SLOW_BLOCKS, Judgement
+from fastzk.node.engine.slow_disk import SLOW_BLOCKS, STUCK_MS, Judgement
 from fastzk.storage.disk_thread import DiskThread
 from fastzk.testing.ensemble import wait_for
 from fastzk.transport._waiter import Waiter
@@ -106,3 +106,18 @@ def test_a_leader_hands_over_when_a_majority_without_it_is_much_quicker(
             found.append(judge.look(now_ms, index, index if took_ms >= own_ms else index - 10, counted, 2))
             now_ms += 10
     assert [each for each in found if each] == ([leads] if leads else [])
+
+
+def verdicts_of_a_full_disk(judge: Judgement, seconds: int) -> list[int]:
+    """When a node is named, while the others have entry 20 and the leader's disk stays at 10; so it makes no more blocks."""
+    return [now_ms for now_ms in range(100, seconds * 1000, 100) if judge.look(now_ms, 20, 10, {2: 20, 3: 20}, 2)]
+
+
+def test_a_disk_that_becomes_full_just_behind_a_block_that_was_measured_is_seen() -> None:
+    judge = Judgement()
+    assert not judge.look(0, 10, 0, {2: 0, 3: 0}, 2)
+    assert verdicts_of_a_full_disk(judge, 4) == [100 + STUCK_MS]
+
+
+def test_a_leader_whose_disk_stays_full_tries_again_when_nobody_has_taken_over() -> None:
+    assert verdicts_of_a_full_disk(Judgement(), 7) == [100 + STUCK_MS, 100 + 2 * STUCK_MS]

@@ -64,12 +64,14 @@ class Judgement:
 
         last_index and synced_index are of the leader's own log; counted: of each other voter what is known to be on its disk."""
         is_new, self._seen_index = last_index > self._seen_index, last_index
-        if not self._index:
-            if is_new and last_index > synced_index:
-                # A new one: of one that is on its way some disks have done a part.
-                self._index, self._begin_ms = last_index, now_ms
-                self._others_ms.clear()
-            return 0
+        quicker = self._measure(now_ms, synced_index, counted, majority) if self._index else 0
+        if not self._index and is_new and last_index > synced_index:
+            # A new one: of one that is on its way some disks have done a part.  It may be the last, if the disk is full.
+            self._index, self._begin_ms = last_index, now_ms
+            self._others_ms.clear()
+        return quicker
+
+    def _measure(self, now_ms: int, synced_index: int, counted: Mapping[int, int], majority: int) -> int:
         took_ms = now_ms - self._begin_ms
         for node_id, index in counted.items():
             if index >= self._index:
@@ -82,7 +84,10 @@ class Judgement:
         is_slow = is_majority and took_ms >= SLOW_DISK_MS and took_ms > RATIO * self._others_ms[others[majority - 1]]
         if is_stuck and not is_slow:
             return 0
-        self._index = 0
+        if is_stuck:
+            self._begin_ms = now_ms  # no other block will come, and the lead may stay here all the same
+        else:
+            self._index = 0
         self._slow_blocks = SLOW_BLOCKS if is_stuck else self._slow_blocks + 1 if is_slow else 0
         if self._slow_blocks < SLOW_BLOCKS:
             return 0
