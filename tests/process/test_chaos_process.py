@@ -96,6 +96,8 @@ def test_a_full_disk(chaos: Path, small_disk: Path) -> None:
         pytest.skip(f"no file system of its own can be mounted here: {mounted.stderr.strip()}")
     with run:
         try:
+            # The log is to find the disk full, and not this file: for that one the node would start itself anew.
+            wait_for(lambda: "directory 3" in (node.data_dir / "members").read_text(), END_S_MAX, "the directories to be named")
             run.fault("disk-full", target=node.name)
             ballast = node.data_dir / "lost+found" / "ballast"
             fill(ballast)
