@@ -34,9 +34,6 @@ cdef class Leader:
     cdef object _membership
     cdef Quorum _quorum
 
-    cpdef long long next_zxid(self) except -1
-    cpdef bint is_busy(self) except -1
-
     @cython.locals(entries=Range)
     cpdef propose(self, long long count, payload, membership=*)
 

@@ -58,9 +58,11 @@ class Leader:
         self._quorum = Quorum(self._membership)
         self._adopt()
 
+    @property
     def next_zxid(self) -> int:
         return self.epoch << COUNTER_BITS | self.counter
 
+    @property
     def is_busy(self) -> bool:
         """Whether too much is proposed and not committed."""
         return self._uncommitted_bytes >= self._limits.uncommitted_bytes_max
@@ -69,7 +71,7 @@ class Leader:
         """Appends one range to the log; pump() sends it.  A membership that it brings is in force at once."""
         assert count == 1 or self.counter > 0, f"epoch {self.epoch} opens with one entry, not {count}"
         first_index = self._log.last_index + 1
-        entries = make_range(first_index, first_index + count - 1, self.epoch, self.next_zxid(), payload, membership)
+        entries = make_range(first_index, first_index + count - 1, self.epoch, self.next_zxid, payload, membership)
         self._log.append(entries)
         self.counter += count
         self._uncommitted.append(entries)
@@ -273,7 +275,7 @@ class Leader:
         if progress.next_index > self._log.last_index or progress.is_behind or progress.is_paused:
             return False
         is_room = progress.inflight_bytes < self._limits.inflight_bytes_max
-        return is_room and progress.inflight_count() < self._limits.inflight_count_max
+        return is_room and progress.inflight_count < self._limits.inflight_count_max
 
     def _send(self, other: int, progress: Progress, ranges: tuple[Range, ...], outbox: Outbox) -> None:
         previous_index = progress.next_index - 1

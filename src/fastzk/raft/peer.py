@@ -162,12 +162,12 @@ class Peer(Elector):
     @property
     def next_zxid(self) -> int:
         """First zxid of the next range to propose.  Raises NotLeader."""
-        return self._leading().next_zxid()
+        return self._leading().next_zxid
 
     @property
     def is_busy(self) -> bool:
         """Whether propose() would raise Busy."""
-        return self._leader is not None and (self._leader.is_busy() or self.is_transferring)
+        return self._leader is not None and (self._leader.is_busy or self.is_transferring)
 
     def _progress(self) -> dict[int, Progress]:
         """What is known of the other nodes' logs; nothing unless this peer leads."""
@@ -304,7 +304,7 @@ class Peer(Elector):
         leader = self._leading()
         if leader.transfer_to is not None:
             raise Busy(f"node {leader.transfer_to} is to lead")
-        if leader.is_busy():
+        if leader.is_busy:
             raise Busy(f"more than {self._limits.uncommitted_bytes_max} bytes are proposed and not committed")
         if leader.counter + count - 1 > self._limits.counter_max:
             # It steps down, and asks for the next epoch if it may.

@@ -29,7 +29,6 @@ cdef class Progress:
     cdef list _inflight
     cdef public long long inflight_bytes
 
-    cpdef Py_ssize_t inflight_count(self) except -1
     cpdef probe(self, long long next_index)
     cpdef sent(self, long long last_index, long long size)
     cpdef had(self, long long index, long long probe)

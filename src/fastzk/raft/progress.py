@@ -60,6 +60,7 @@ class Progress:
         self._inflight: list[tuple[int, int]] = []
         self.inflight_bytes = 0
 
+    @property
     def inflight_count(self) -> int:
         """Appends with ranges that are not acknowledged yet."""
         return len(self._inflight)
