@@ -13,6 +13,7 @@ from calm import Calm, applied_index, is_serving
 import fastzk.node.engine.snapshots
 from fastzk._core.apply.blocks import block_checksum, make_entry, seal
 from fastzk.limits import STALE_MS_MAX
+from fastzk.node.engine.slow_disk import STUCK_MS
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.raft.messages import Append
 from fastzk.wire.blocks import range_of
@@ -92,6 +93,23 @@ def test_a_leader_with_a_slow_disk_hands_over_once() -> None:
     world.write(seconds=30, rate=10)
     assert applied_index(world.leader_host()) >= before + 290, "writes go by the quick disks"
     assert world.led == led
+
+
+@pytest.mark.parametrize("gone", range(4))
+def test_a_leader_whose_disk_hangs_hands_over_to_one_that_is_still_there(gone: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Whichever of the four has the last block first, and ends behind it."""
+
+    def five(draw: Draw) -> None:
+        draw.voters = 5
+
+    world = Calm(five)
+    stuck, ended = world.leader_host(), world.followers()[gone]
+    stuck.slow_us = 600_000_000
+    world.write(seconds=1, rate=1)
+    monkeypatch.setattr(ended, "start", lambda: None)
+    ended.crash("for good")
+    world.run_for(3 * STUCK_MS / 1000)
+    assert world.leader_host() not in (stuck, ended)
 
 
 def test_two_slow_disks_do_not_pass_the_lead_to_and_fro() -> None:

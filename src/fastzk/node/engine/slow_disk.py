@@ -37,7 +37,8 @@ class SlowDisk:
             self._judge.reset()
             return
         voters = peer.membership.voters
-        counted = {node_id: index for node_id, index in peer.counted().items() if node_id in voters}
+        there = peer.streaming()
+        counted = {node_id: index for node_id, index in peer.counted().items() if node_id in voters and node_id in there}
         quicker = self._judge.look(now_ms, peer.last_index, peer.synced_index, counted, len(voters) // 2 + 1)
         if quicker and peer.transfer(quicker):
             logger.warning("node %d has a much slower disk than node %d, which is to lead", peer.node_id, quicker)
@@ -62,7 +63,7 @@ class Judgement:
     def look(self, now_ms: int, last_index: int, synced_index: int, counted: Mapping[int, int], majority: int) -> int:
         """The node that had better lead, or 0; called in each tick.
 
-        last_index and synced_index are of the leader's own log; counted: of each other voter what is known to be on its disk."""
+        last_index and synced_index are of the leader's own log; counted: of each other voter that answers, what is on its disk."""
         is_new, self._seen_index = last_index > self._seen_index, last_index
         quicker = self._measure(now_ms, synced_index, counted, majority) if self._index else 0
         if not self._index and is_new and last_index > synced_index:
@@ -79,7 +80,7 @@ class Judgement:
         is_stuck = synced_index < self._index
         if is_stuck and took_ms < STUCK_MS:
             return 0
-        others = sorted(self._others_ms, key=lambda node_id: self._others_ms[node_id])
+        others = sorted((node_id for node_id in self._others_ms if node_id in counted), key=self._others_ms.__getitem__)
         is_majority = len(others) >= majority
         is_slow = is_majority and took_ms >= SLOW_DISK_MS and took_ms > RATIO * self._others_ms[others[majority - 1]]
         if is_stuck and not is_slow:
