@@ -27,7 +27,7 @@ class ProtocolError(Exception):
     """Another node sent what no correct node sends.  The message has changed nothing."""
 
 
-@dataclass
+@dataclass(unsafe_hash=True)
 class Range:
     """One replicated batch: the entries first_index to last_index, with consecutive zxids from first_zxid on."""
 
@@ -85,7 +85,7 @@ class VoteReply:
     asker: int | None = None
 
 
-@dataclass
+@dataclass(unsafe_hash=True)
 class Append:
     """Ranges that follow the one that ends at previous_index.  Without ranges it is a heartbeat."""
 
@@ -101,7 +101,7 @@ class Append:
     probe: int
 
 
-@dataclass
+@dataclass(unsafe_hash=True)
 class AppendReply:
     """Accepted: the sender's disk holds the leader's log up to index.  Rejected: it does not hold previous_index."""
 
@@ -124,7 +124,7 @@ class AppendReply:
     directory: int = 0
 
 
-@dataclass
+@dataclass(unsafe_hash=True)
 class Synced:
     """The disk of the leader of `epoch` holds its log up to index, and with the receiver's disk that would be a quorum."""
 

@@ -64,7 +64,7 @@ class WireError(ValueError):
     """Bytes from another node that make no sense."""
 
 
-@dataclass
+@dataclass(unsafe_hash=True)
 class Forward:
     """Writes of a follower's clients, for the leader of this epoch and no other."""
 
