@@ -74,10 +74,21 @@ def test_a_voter_of_an_earlier_version_names_nobody() -> None:
     assert decode([bytes([2, 0, 1, 3, 0, 0, 0, 0, 0, 0, 0])], 1, 11) == VoteReply(1, 3, True, False, 11, asker=None)
 
 
-def test_numbers_that_no_node_reaches_are_refused() -> None:
-    head = encode(AppendReply(2, 3, False, 12, 0, 0, 55))[0]
-    with pytest.raises(WireError):
-        decode([head[:-8] + b"\xff" * 8], 2)
+@pytest.mark.parametrize(
+    ("message", "offset"),
+    [(AppendReply(2, 3, False, 12, 0, 0, 55), offset) for offset in range(2, 42, 8)]
+    + [(Synced(2, 3, 12, 7), offset) for offset in (2, 10)],
+)
+def test_numbers_that_no_node_reaches_are_refused(message: EnsembleMessage, offset: int) -> None:
+    head = bytearray(encode(message)[0])
+    head[offset + 7] |= 0x80
+    with pytest.raises(WireError, match="63 bits"):
+        decode([bytes(head)], 2)
+
+
+@pytest.mark.parametrize("message", MESSAGES, ids=repr)
+def test_equal_messages_are_one_key(message: EnsembleMessage) -> None:
+    assert len({message, replace(message)}) == 1
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=repr)
@@ -145,7 +156,7 @@ def test_members_that_cannot_be_are_refused() -> None:
         decode([head, members_block(b"nobody")], 2)
 
 
-@pytest.mark.parametrize("message", [Vote(2, 3, 10, 2, True), AppendReply(2, 3, True, 12, 4, 2, 9)])
+@pytest.mark.parametrize("message", [Vote(2, 3, 10, 2, True), AppendReply(2, 3, True, 12, 4, 2, 9), Synced(2, 3, 12, 7)])
 def test_flags_that_nobody_knows_are_refused(message: EnsembleMessage) -> None:
     part = bytearray(encode(message)[0])
     part[1] |= 8
