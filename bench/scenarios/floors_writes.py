@@ -9,7 +9,7 @@ import sys
 
 from fastzk.bench.quorum_echo import logging
 from figures import Book
-from scenarios.versus import LOADS, NODES, fastzk_running
+from scenarios.versus import LOADS, NODES, fastzk_running, noter_of
 from turns import DIRECTORY, Noter, Pace, over_tcp
 
 
@@ -22,7 +22,7 @@ def run(book: Book, scale: float) -> None:
         systems = {"fastzk": over_tcp(hosts), "floor": over_tcp(floor)}
         for load in LOADS:
             if load.op != "getData":
-                noter.note_turns(systems, load, about)
+                noter_of(noter, load).note_turns(systems, load, about)
 
 
 if __name__ == "__main__":

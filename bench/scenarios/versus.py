@@ -4,6 +4,8 @@
   synchronous   one connection, one request after the other: getData and setData.  The turns go round the nodes, with the leader
                 first, so that of three turns one is at the leader and two, the median among them, are at followers
 
+setData and the mix have nine turns, since a disk makes them differ by half; create has three, since each leaves a larger tree.
+
 All run at one time and whose turn it is not is idle; each is warmed up first, for Java's sake.  Values have 100 bytes.  fastzk
 and ZooKeeper get the very same load (fastzk.bench.load), etcd one of its own kind (bench/etcd/load): get and put stand for getData
 and setData, a transaction for create.  Its get is serializable, answered by the member that is asked, as the others' getData are;
@@ -16,6 +18,7 @@ import contextlib
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import etcd
@@ -24,7 +27,7 @@ import zookeeper
 from fastzk.testing.ensemble import Address, Ensemble, file_system_of
 from figures import Book
 from support.maven import Unavailable
-from turns import DIRECTORY, Load, Measure, Noter, Outcome, Pace, over_tcp, rotated
+from turns import DIRECTORY, TURNS, Load, Measure, Noter, Outcome, Pace, over_tcp, rotated
 
 NODES = 3
 SYSTEMS = ("fastzk", "zookeeper", "etcd")
@@ -37,6 +40,7 @@ LOADS = [
     Load("setData", connections=1, window=1),
     Load("create", window=20),
 ]
+UNSTEADY_OPS, UNSTEADY_TURNS = ("setData", "90/10"), 9
 ETCD_ALONE = [Load("getData linearizable"), Load("getData linearizable", connections=1, window=1)]
 ON_TMPFS = Load("setData", connections=1, window=1)
 ETCD_OPS = {"getData": "get", "getData linearizable": "lget", "setData": "put", "create": "create", "90/10": "mix"}
@@ -96,13 +100,20 @@ def warm_up(systems: dict[str, Measure], seconds: float) -> None:
             measure(load, Pace(seconds, 0.0, 1), 1)
 
 
+def noter_of(noter: Noter, load: Load) -> Noter:
+    """With as many turns as this load needs, unless it is a smoke test."""
+    if load.op not in UNSTEADY_OPS or noter.pace.turns < TURNS:
+        return noter
+    return replace(noter, pace=replace(noter.pace, turns=UNSTEADY_TURNS))
+
+
 def on_disk(noter: Noter, names: Sequence[str], warm_up_s: float) -> dict[str, str]:
     """All loads, on the disk that holds the build directory; gives what could not be measured, and why."""
     about = {"nodes": NODES, "file_system": "disk"}
     with running(names, NODES, DIRECTORY) as (systems, missing):
         warm_up(systems, warm_up_s)
         for load in LOADS:
-            noter.note_turns(systems, load, about)
+            noter_of(noter, load).note_turns(systems, load, about)
         if "etcd" in systems:
             for load in ETCD_ALONE:
                 noter.note_turns({"etcd": systems["etcd"]}, load, about)

@@ -111,6 +111,13 @@ def test_servers_of_others_are_gone_with_all_they_wrote(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+def test_loads_that_a_disk_makes_unsteady_have_more_turns(tmp_path: Path) -> None:
+    with Book(tmp_path / "book") as book:
+        for scale, expected in ((1.0, [3, 9, 9, 3, 9, 3]), (0.05, [1] * 6)):
+            noter = Noter(book, "versus", Pace.at(scale))
+            assert [versus.noter_of(noter, load).pace.turns for load in versus.LOADS] == expected
+
+
 def test_a_load_stays_on_its_core_and_comes_back() -> None:
     before = os.sched_getaffinity(0)
     for server, client in pinning.places().values():
