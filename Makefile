@@ -20,7 +20,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help build test thorough lint run demo systems bench bench-vs bench-first profile instructions torture watch-torture failover fuzz corpus differential
-.PHONY: chaos kills room sim zoo upgrade clean
+.PHONY: chaos kills room sim zoo upgrade bench-former clean
 
 help:
 	@echo 'make build      .venv with fastzk-node, from the pinned dependencies'
@@ -33,6 +33,7 @@ help:
 	@echo 'make run        an ensemble of three nodes on loopback, until Ctrl-C'
 	@echo 'make bench      latency and throughput of every operation, on one node and three, over both protocols; the core alone'
 	@echo 'make bench-vs   one node and three beside Apache ZooKeeper, in turns'
+	@echo 'make bench-former   this version beside a former one (FORMER=...), in pairs of turns: reads, writes, failover, restart, memory'
 	@echo 'make profile    flame graphs of three nodes under load (OP=setData NODES=3), by perf and py-spy'
 	@echo 'make instructions   instructions per operation (valgrind), beside those written down'
 	@echo 'make torture    100 million reads of the arena under a writer'
@@ -163,6 +164,10 @@ $(FORMER_DIRECTORY)/Makefile:
 upgrade: build $(FORMER_DIRECTORY)/Makefile
 	$(MAKE) -C $(FORMER_DIRECTORY) build
 	FASTZK_FORMER_NODE=$(FORMER_DIRECTORY)/$(BIN)/fastzk-node $(BIN)/python -m pytest -q tests/process/test_upgrade.py
+
+bench-former: build $(FORMER_DIRECTORY)/Makefile
+	$(MAKE) -C $(FORMER_DIRECTORY) build
+	$(BIN)/python bench/versus_former.py $(FORMER_DIRECTORY)/$(BIN)/fastzk-node
 
 # SCALE=0.05 is a smoke test; SCENARIOS=failover,idle; REPORT_OPTIONS='--minutes 30' ends it then: the next call goes on from there.
 SCALE ?= 1.0

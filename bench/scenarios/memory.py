@@ -61,8 +61,6 @@ def measured(node: Node) -> dict[str, int]:
 
 def note_znodes(book: Book, node: Node, count: int, how: str, empty: dict[str, int]) -> None:
     """What so many znodes take now."""
-    # One that was begun by the last of many writes keeps copies of pages.
-    wait_for(lambda: not list((node.data_dir / "snapshots").glob("*.tmp")), SNAPSHOT_S_MAX, "a snapshot to be written")
     let_rest(node)
     for of, size in measured(node).items():
         conditions: dict[str, Condition] = {"znodes": count, "data_bytes": DATA_BYTES, "made": how, "of": of}
@@ -72,6 +70,8 @@ def note_znodes(book: Book, node: Node, count: int, how: str, empty: dict[str, i
 
 def let_rest(node: Node) -> None:
     """What messages have left of an engine's own heap it gives back once it is quiet."""
+    # One that was begun by the last of many writes keeps copies of pages.
+    wait_for(lambda: not list((node.data_dir / "snapshots").glob("*.tmp")), SNAPSHOT_S_MAX, "a snapshot to be written")
     before, rested_s = measured(node)["engine RSS"], 0
     while rested_s < REST_S:
         time.sleep(1)

@@ -7,19 +7,22 @@ import contextlib
 import importlib
 import os
 import random
+import shlex
 import signal
 import struct
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 import stage
+import versus_former
 from crowd import Crowd, connections_max, event_bytes, request, take_frames
 from fastzk.node.admin.counter_page import SLOT_COUNTERS
-from fastzk.testing.ensemble import Ensemble, Node
+from fastzk.testing.ensemble import Ensemble, Node, node_command
 from fastzk.wire import frames, records
 from figures import Book, figures
 from scenarios import endurance, failover, fanout, growth, idle, larger, memory, neighbours, reconnects, restart, scaling
@@ -278,3 +281,30 @@ def test_a_whole_scenario_gives_what_it_promises(name: str, notes: Notes) -> Non
     found = {figure.measure for figure in figures(notes.path)}
     assert found == MEASURES[name]
     assert {figure.scenario for figure in figures(notes.path)} == {name}
+
+
+def test_two_versions_go_first_in_turns_and_are_compared_pair_by_pair(capsys: pytest.CaptureFixture[str]) -> None:
+    order = []
+
+    def take(version: str, figures: list[float], pair: int) -> float:
+        order.append(version)
+        return figures[pair - 1]
+
+    versus_former.compare("gap", [partial(take, "former", [1, 10, 100]), partial(take, "this", [4, 5, 200])], 3)
+    assert order == ["former", "this", "this", "former", "former", "this"]
+    assert capsys.readouterr().out == "| gap | 10.0 | 5.0 | 2.00 (1.25 to 3.00; 3 pairs) |\n"
+
+
+@process
+@pytest.mark.long
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("part", "rows"), [("loads", 6), ("failover", 2), ("restart", 2), ("memory", 3)])
+def test_the_former_version_is_the_one_that_is_named(
+    part: str, rows: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    program, started = tmp_path / "node", tmp_path / "started"
+    program.write_text(f'#!/bin/sh\ntouch {started}\nexec {shlex.join(node_command())} "$@"\n')
+    program.chmod(0o755)
+    versus_former.PARTS[part](program, TINY)
+    assert started.exists()
+    assert len(capsys.readouterr().out.splitlines()) == rows

@@ -1,0 +1,141 @@
+"""This version beside a former one, in pairs of turns: whether reads, writes, failover, a restart or memory have become worse.
+
+    python bench/versus_former.py build/former/5bc7fca/.venv/bin/fastzk-node        make bench-former builds it first
+
+Both get this version's load and clients, as the scenarios of the same names give them.  Who goes first changes with each pair.
+A ratio is this version's figure to the former one's: the median of the pairs, and their quartiles."""
+
+import argparse
+import contextlib
+import statistics
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+
+import stage
+from fastzk.testing.ensemble import Ensemble, Node, node_command
+from scenarios import failover, memory, restart
+from support.aged import first_read, grow
+from turns import Load, Pace, let_disks_rest, over_tcp
+
+PAIRS = 12
+KILL_PAIRS = 100  # a gap is a few of the scheduler's slices, so that one in two differs by a quarter
+TURN_S, REST_S_MAX = 1.0, 5.0
+# What creates comes last: it leaves a larger tree behind.
+LOADS = [
+    Load("getData"),
+    Load("getData", connections=1, window=1),
+    Load("setData"),
+    Load("90/10", window=20),
+    Load("setData", connections=1, window=1),
+    Load("create", window=20),
+]
+# Takes one figure of one version, in the pair of that number.
+Take = Callable[[int], float]
+
+
+@contextlib.contextmanager
+def both(former: Path, size: int, options: Sequence[str] = ()) -> Iterator[list[Ensemble]]:
+    """Nodes of the former version and of this one, all serving."""
+    before, now = stage.nodes(size, options), stage.nodes(size, options)
+    for node in before.nodes:
+        node.command[: len(node_command())] = [str(former)]
+    with before, now:
+        yield [before, now]
+
+
+def compare(what: str, takes: Sequence[Take], pairs: int) -> None:
+    """Prints a row; the former version's take is the first."""
+    before: list[float] = []
+    now: list[float] = []
+    for pair in range(1, pairs + 1):
+        for figures, take in list(zip((before, now), takes, strict=True))[:: 1 if pair % 2 else -1]:
+            figures.append(take(pair))
+    ratios = [new / old for old, new in zip(before, now, strict=True)]
+    low, middle, high = statistics.quantiles(ratios, method="inclusive") if pairs > 1 else ratios * 3
+    spread = f" ({low:.2f} to {high:.2f}; {pairs} pairs)" if pairs > 1 else ""
+    print(f"| {what} | {statistics.median(before):,.1f} | {statistics.median(now):,.1f} | {middle:.2f}{spread} |", flush=True)
+
+
+def compare_loads(former: Path, scale: float) -> None:
+    """Three nodes.  A single connection goes round them."""
+    pace = Pace.at(scale * TURN_S / Pace.seconds)
+
+    def take(ensemble: Ensemble, load: Load, pair: int) -> float:
+        let_disks_rest(REST_S_MAX * scale)
+        outcome = over_tcp(stage.leader_first(ensemble))(load, pace, pair)
+        return outcome.p50_us if load.window == 1 and outcome.p50_us else outcome.per_second
+
+    with both(former, 3) as ensembles:
+        for load in LOADS:
+            what = f"one {load.op} after the other, p50, µs" if load.window == 1 else f"{load.op}, pipelined, per second"
+            compare(what, [partial(take, ensemble, load) for ensemble in ensembles], stage.scaled(PAIRS, scale))
+
+
+def compare_failover(former: Path, scale: float) -> None:
+    """The longer one of the two gaps that clients of the other nodes see."""
+
+    def take(ensemble: Ensemble, kind: str, _pair: int) -> float:
+        return 1000 * max(survivor.longest_gap_s for survivor in failover.one(ensemble, kind))
+
+    for kind, what, pairs in (("kill", "killed", KILL_PAIRS), ("stop", "stopped", PAIRS)):
+        with both(former, 3) as ensembles:
+            takes = [partial(take, ensemble, kind) for ensemble in ensembles]
+            compare(f"leader {what}: longest gap, ms", takes, stage.scaled(pairs, scale))
+
+
+def compare_restart(former: Path, scale: float) -> None:
+    """With a short log, and with a long one that is not all applied."""
+
+    def take(node: Node, _pair: int) -> float:
+        took_s = first_read(node)
+        node.kill9()
+        return 1000 * took_s
+
+    znodes, blocks, behind = (stage.scaled(count, scale, 100) for count in (restart.ZNODES, restart.BLOCKS, restart.BEHIND))
+    for log, logged, unapplied in (("short", 100, 0), ("long", blocks, behind)):
+        with both(former, 1, ["--workers", "1"]) as ensembles:
+            nodes = [ensemble.node(1) for ensemble in ensembles]
+            for node in nodes:
+                if node.stop() != 0:
+                    raise RuntimeError(f"the node did not end well\n{node.log_tail()}")
+                grow(node.data_dir, znodes, logged, unapplied)
+            what = f"first read after a restart, {znodes:,} znodes, {log} log, ms"
+            compare(what, [partial(take, node) for node in nodes], stage.scaled(PAIRS, scale))
+
+
+def compare_memory(former: Path, scale: float) -> None:
+    """Of znodes that a client has made."""
+    znodes = stage.scaled(memory.ZNODES, scale, 1000)
+
+    def take(node: Node, of: str, _pair: int) -> float:
+        return memory.measured(node)[of] / znodes
+
+    with both(former, 1) as ensembles:
+        nodes = [ensemble.node(1) for ensemble in ensembles]
+        for node in nodes:
+            memory.create(node, znodes)
+            memory.let_rest(node)
+        for of in memory.MEASURES:
+            compare(f"{of} for each of {znodes:,} znodes, bytes", [partial(take, node, of) for node in nodes], 1)
+
+
+PARTS = {"loads": compare_loads, "failover": compare_failover, "restart": compare_restart, "memory": compare_memory}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("former", type=Path, help="the former version's fastzk-node")
+    parser.add_argument("--only", choices=PARTS)
+    parser.add_argument("--scale", type=float, default=1.0, help="1: the real thing; 0.05: a smoke test of seconds")
+    options = parser.parse_args()
+    if not options.former.is_file():
+        parser.error(f"{options.former} is no program; make bench-former builds one")
+    print("| | former | this | this to former |\n|---|---|---|---|", flush=True)
+    for name, part in PARTS.items():
+        if options.only in (None, name):
+            part(options.former.resolve(), options.scale)
+
+
+if __name__ == "__main__":
+    main()
