@@ -165,7 +165,7 @@ class Simulation:
         self.nemesis.hardships.end_twins()
         self.nemesis.disturb(2 * max(host.slow_us for host in self.hosts.values()))  # as when one disk is quick again
         for host in self.hosts.values():
-            host.resumes_us = host.slow_us = 0
+            host.slow_us = 0  # a stop lasts its time: the turns behind it are planned already
             host.disk.stop_at(-host.disk.operations)
             host.disk.fail_at(-host.disk.operations)
             host.set_clock(1.0)
