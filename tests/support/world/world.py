@@ -460,6 +460,8 @@ class Simulation:
         self._epochs[host.uid] = peer.epoch
         is_known = host.node_id not in self.twins
         if host.node_id in self.unnoticed_us:  # nothing is heard, or said, by who stands still
+            if any(each.slow_us for each in self.hosts.values()):  # nor by who saves one vote after the other
+                self.unnoticed_us[host.node_id] = max(self.unnoticed_us[host.node_id], self.heap.now_us + NOTICED_US)
             resumed_us = max(each.resumes_us for each in self.hosts.values())
             is_known &= self.heap.now_us >= max(self.unnoticed_us[host.node_id], resumed_us + NOTICED_US)
             is_known &= not host.core.rejoining._anew  # which it is writing down
