@@ -219,6 +219,7 @@ ANIMALS = (
         "        if session.attach_zxid != entry.attach_zxid:\n",
         "        if (session.attach_zxid != entry.attach_zxid\n"
         "                and not (fz_zoo() == 28 and self.out.node_id == 1 and not is_expiry)):\n",
+        "moved",
     ),
     Animal(
         29,
@@ -228,6 +229,7 @@ ANIMALS = (
         "            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_MOVED)\n",
         "            if fz_zoo() != 29:\n"
         "                return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_MOVED)\n",
+        "moved",
     ),
     Animal(
         30,

@@ -58,11 +58,12 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("overtaking", 0.0),
     ("deposed", 0.0),
     ("heard_late", 0.0),
+    ("moved", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
-HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late")
+HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved")
 
 
 @dataclass(slots=True)
@@ -134,6 +135,7 @@ class Draw:
     overtaking: float = 0.0
     deposed: float = 0.0
     heard_late: float = 0.0
+    moved: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
     outage_us: int = 500_000
@@ -207,7 +209,6 @@ def only(hardship: str, seed: int) -> Callable[[Draw], None]:
 
     def change(draw: Draw) -> None:
         drawn = _draw_hardships(Random(f"{seed}/{hardship}"), [hardship])
-        setattr(drawn, hardship, 0.2)
         for name in Draw.__slots__:
             setattr(draw, name, getattr(drawn, name))
 
@@ -236,7 +237,8 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         # A follower on a slow disk can't keep up: as little is on its way as is asked here.
         drawn.peer_limits = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)
     for name in names or random.sample(DRAWN, random.choice((1, 1, 2))):
-        setattr(drawn, name, random.uniform(0.05, 0.3))
+        rate = random.uniform(0.05, 0.3)
+        setattr(drawn, name, 0.2 if names else rate)
     if drawn.stall:
         drawn.network.delay_us, drawn.client_close, drawn.client_silence = 20_000, 0.02, 0.02
     if drawn.twin:
@@ -251,6 +253,8 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.client_pause_us, drawn.client_window, drawn.client_burst = 200_000, 30, 20
     if drawn.heard_late:
         drawn.voters = 3  # of more, no follower commits by itself
+    if drawn.moved:
+        drawn.moved, drawn.readers, drawn.reads = 1.5, 0, 0.1  # each is over in a second, and only writes can come late
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0

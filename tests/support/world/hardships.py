@@ -5,6 +5,7 @@ ones hide.
     deaf            a node is heard and hears nobody: a port that is shut, an address that is wrong
     mute            a node hears the others and is not heard: its own calls fail
     heard late      a follower's words take long to its leader, and other followers' disks are slow: it knows of commits first
+    moved           a follower's words are held up while its clients go to other nodes: their writes come after they have left
     outlived        a leader is cut off and stands still until there is another one; it goes on, and hears of that only later
     stall           a node stands still beyond its clients' timeouts, with what they asked on its way, and goes on
     failed sync     a sync fails; the node starts again, and later its power goes: what was only in the cache is gone
@@ -42,6 +43,7 @@ NOTICED_US = 10 * SECOND_US  # until then a node knows that its directory is old
 OUTLIVED_US = (1_100_000, 1_900_000)  # another one is elected, and the node does not yet doubt what it knows
 LISTENED_TO_US = (14 * SECOND_US, 17 * SECOND_US)  # a new directory, after the one before (transport/inbound.py)
 LATE_US, LATE_STEP_US = 200_000, 20_000
+MOVED_US = (600_000, 1_500_000)  # in a third of it clients write; the rest is for finding another node
 RESENDS = 10  # and the time in which they are asked for
 RESENDS_US = 600_000
 
@@ -75,6 +77,7 @@ class Hardships:
             ("overtaking", draw.overtaking, self._overtake),
             ("deposed", draw.deposed, self._depose),
             ("heard late", draw.heard_late, self._hear_late),
+            ("moved", draw.moved, self._move),
         ]
 
     @property
@@ -222,6 +225,21 @@ class Hardships:
             if host is not late:
                 host.slow_us = SLOW_US[0]
                 self._after(time_us, self._hasten, host)
+
+    def _move(self) -> None:
+        leader, host = self._world.leader(), self._nemesis.any()
+        if leader is None or leader is host:
+            return
+        time_us = self._random.randrange(*MOVED_US)
+        self._nemesis.say("moved", f"what {host.node_id} says to {leader.node_id} is held for {time_us} us, and its clients leave")
+        self._world.network.hold(host.node_id, leader.node_id, time_us)
+        self._nemesis.disturb(time_us)
+        self._after(time_us // 3, self._send_away, host)
+
+    def _send_away(self, host: ToughHost) -> None:
+        for client in self._world.clients:
+            if client.host is host:
+                client.break_off()
 
     def _stall(self) -> None:
         """Clients lose their connections and come back; something that a node passed on is missed, so its workers say again what is
