@@ -414,7 +414,12 @@ class Simulation:
     def _check_time(self) -> None:
         """The log's time is right again soon after the clocks are."""
         are_right = not (self.clocks_wrong or self.draw.wall_step or self.draw.drift)
-        if are_right and self.clocks_right_us and self.heap.now_us - self.clocks_right_us > TIME_US:
+        if not are_right or not self.clocks_right_us:
+            return
+        leader = self.leader()
+        if leader is not None and leader.core is not None and len(leader.core.peer.membership.voters) == 1:
+            self.clocks_right_us = self.heap.now_us  # who has nobody to ask believes his clock only after a minute
+        if self.heap.now_us - self.clocks_right_us > TIME_US:
             off_ms = self.judge.last_time_ms - self.hosts[1].wall_ms()
             ensure(off_ms <= TIME_MS_MAX, "C17", f"the log's time is {off_ms} ms ahead, and all clocks have been right for long")
 
