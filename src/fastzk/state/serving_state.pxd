@@ -14,6 +14,8 @@ cdef class ServingState:
     cdef long long _progress_ms
     cdef long long _updated_ms
     cdef long long _woken_ms
+    cdef readonly long long stood_ms
+    cdef readonly long long resumed_ms
     cdef readonly bint is_serving
     cdef long long _wanted_index
     cdef readonly bint is_unheard

@@ -42,6 +42,8 @@ class ServingState:
         self._updated_ms = now_ms
         # From when on a word of the ensemble counts; 0: it is sure of itself.
         self._woken_ms = 0
+        # For how long it did not run the last time, and when that ended; 0: it always has.
+        self.stood_ms = self.resumed_ms = 0
         self.is_serving = False
         # What it must have applied before it serves; 0 while it does, and until it hears of something committed.
         self._wanted_index = 0
@@ -95,6 +97,7 @@ class ServingState:
             del self._marks[:]
         if now_ms - self._updated_ms > self._bound_ms:
             self._woken_ms = now_ms + ECHO_MS
+            self.stood_ms, self.resumed_ms = now_ms - self._updated_ms, now_ms
         self._updated_ms = now_ms
         self.is_stuck = now_ms - self._progress_ms > self._bound_ms
         if has_leader and not self.is_unheard and not self.is_stuck and not self._woken_ms:

@@ -19,6 +19,7 @@ cdef class WorkerUpdates:
     cdef ServingState _serving_state
     cdef bint _has_said_alone
     cdef bint _has_said_late
+    cdef long long _said_resumed_ms
     cdef object _membership
     cdef bint _is_voter
     cdef bint _is_member

@@ -18,6 +18,7 @@ from fastzk.raft.peer import Peer
 from fastzk.state.serving_state import ECHO_MS, ServingState
 
 ANSWER_MS = 500  # a client's last answer has left by then
+RESUMING_MS = 2000  # after a stop what a node has heard last may be of the time before, for so long
 
 logger = logging.getLogger("fastzk.engine")
 
@@ -37,6 +38,7 @@ class WorkerUpdates:
         self._serving_state = ServingState(config.leaderless_ms_max, now_ms)
         self._has_said_alone = False
         self._has_said_late = False
+        self._said_resumed_ms = 0
         # When this node saw that it is no member any more; 0: it is one.
         self._removed_ms = 0
         # Whether this node is a voter of the membership that was looked at last.
@@ -112,7 +114,7 @@ class WorkerUpdates:
             # Who decides alone has nobody to hear from after it slept.
             standing.on_message(now_ms + ECHO_MS)
             standing.update(now_ms, True, self._machine.applied_index, is_epoch_applied)
-        if standing.is_alone != self._has_said_alone:
+        if standing.is_alone != self._has_said_alone and not self._say_stop(now_ms):
             self._say_alone(leader_id)
         if standing.is_late != self._has_said_late:
             self._say_late(now_ms)
@@ -164,6 +166,17 @@ class WorkerUpdates:
         else:
             logger.info("node %d has caught up", node_id)
 
+    def _say_stop(self, now_ms: int) -> bool:
+        """Tells people if this node is alone because it did not run, and whether that is so: no other cause is known yet."""
+        standing = self._serving_state
+        if self.status is None or not standing.is_alone or not standing.resumed_ms or now_ms > standing.resumed_ms + RESUMING_MS:
+            return False
+        if self._said_resumed_ms != standing.resumed_ms:
+            self._said_resumed_ms = standing.resumed_ms
+            text = "node %d has stood still for %.1f s, and serves when it has heard the others: was it stopped, or swapped out?"
+            logger.warning(text, self._config.node_id, standing.stood_ms / 1000)
+        return True
+
     def _say_alone(self, leader_id: int) -> None:
         """Tells people why a node does not serve, and when it can again."""
         self._has_said_alone = self._serving_state.is_alone
@@ -177,7 +190,7 @@ class WorkerUpdates:
             missing = ", ".join(map(str, self._rejoining.missing())) or "what the others have seen"
             text = "node %d waits for %s: the first start of an ensemble needs all its nodes, once; or it is to be added: "
             logger.warning(text + "fastzk reconfig -add %d=HOST:PORT", node_id, missing, node_id)
-        elif self._serving_state.is_unheard:
+        elif self._serving_state.is_unheard and leader_id:
             logger.warning(
                 "node %d hears its leader, node %d, and is not heard by it: can it connect to the other nodes?", node_id, leader_id
             )

@@ -1,0 +1,65 @@
+"""Goal: a node that does not serve tells its operator the cause, and no other.
+
+Method: calm worlds (calm.py) in which nodes stand still, end, or are not heard; what their engines log is read."""
+
+import logging
+
+import pytest
+from calm import Calm, is_serving
+
+from support.world.node import Host
+
+STOP_S = 4
+
+
+@pytest.fixture
+def log(caplog: pytest.LogCaptureFixture) -> pytest.LogCaptureFixture:
+    caplog.set_level(logging.WARNING, "fastzk.engine")
+    return caplog
+
+
+def said_by(host: Host, log: pytest.LogCaptureFixture) -> list[str]:
+    return [line for line in log.messages if line.startswith(f"node {host.node_id} ")]
+
+
+def stop(world: Calm, hosts: list[Host]) -> None:
+    for host in hosts:
+        host.resumes_us = world.heap.now_us + STOP_S * 1_000_000
+
+
+@pytest.mark.parametrize("count", [1, 2, 3])
+def test_a_node_that_stood_still_says_so_and_does_not_blame_the_network(count: int, log: pytest.LogCaptureFixture) -> None:
+    world = Calm()
+    stopped = [*world.followers(), world.leader_host()][:count]
+    stop(world, stopped)
+    world.run_for(STOP_S + 5)
+    for host in stopped:
+        assert is_serving(host)
+        (line,) = said_by(host, log)
+        assert f"has stood still for {STOP_S}." in line
+
+
+def test_if_it_is_alone_afterwards_it_says_that_too(log: pytest.LogCaptureFixture) -> None:
+    world = Calm()
+    stopped, other = world.followers()
+    stop(world, [stopped])
+    for host in (other, world.leader_host()):
+        host.resumes_us = world.heap.now_us + 600_000_000
+    world.run_for(STOP_S + 5)
+    first, second = said_by(stopped, log)
+    assert "has stood still" in first
+    assert "waits for a leader" in second
+
+
+def test_a_leader_that_is_gone_is_not_said_to_be_heard(log: pytest.LogCaptureFixture) -> None:
+    world = Calm()
+    leader, (mute, other) = world.leader_host(), world.followers()
+    for host in (leader, other):
+        world.block(mute.node_id, host.node_id, 600_000_000)
+    world.run_for(1.3)
+    for host in (leader, other):
+        host.resumes_us = world.heap.now_us + 600_000_000
+    mute.link_closed(leader.node_id)
+    world.run_for(5)
+    (line,) = said_by(mute, log)
+    assert "waits for a leader" in line
