@@ -55,7 +55,7 @@ def test_the_native_protocol_has_a_port_of_its_own() -> None:
         (["h1:2181", "--mix", "get=1,get=2"], "once for each operation"),
         (["h1:2181", "--mix", "push=2"], "'push' is no operation"),
         (["h1:2181", "--op", "get", "--mix", "set=2"], "not allowed with"),
-        (["h1:2181", "--batch", "2"], "the native protocol"),
+        (["h1:2181", "--batch", "2"], "--protocol native"),
         (["h1:2181", "--window", "0"], "window must be 1 to"),
         (["h1:2181", "--wind", "5"], "unrecognized"),
         ([], "required: hosts"),
@@ -119,7 +119,24 @@ def test_error_answers_have_status_1_and_are_named(capsys: pytest.CaptureFixture
 def test_a_connection_lost_under_load_has_status_1(capsys: pytest.CaptureFixture[str]) -> None:
     with judging(closes_after=10) as judge:
         assert main([host_of(judge), *BRIEF]) == 1
-    assert capsys.readouterr().err.startswith("fastzk-bench: the server closed ")
+    told = capsys.readouterr().err
+    assert told.startswith("fastzk-bench: the server closed ")
+    assert "--max-request-bytes" in told
+
+
+@pytest.mark.parametrize("option", ["--tls-ca", "--tls-cert", "--tls-crl", "--tls-key-password-file"])
+@pytest.mark.parametrize("content", [None, b"\xff\xfe no text"])
+def test_a_file_of_tls_that_is_missing_or_wrong_is_named_in_a_line(
+    option: str, content: bytes | None, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    path = tmp_path / "typed"
+    if content is not None:
+        path.write_bytes(content)
+    with judging() as judge:
+        assert main([host_of(judge), *BRIEF, "--tls-ca", str(path), option, str(path)]) == 2
+    told = capsys.readouterr().err
+    assert str(path) in told
+    assert told.count("\n") == 1
 
 
 def test_who_is_not_there_or_does_not_serve_has_status_2(capsys: pytest.CaptureFixture[str]) -> None:

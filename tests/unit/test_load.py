@@ -199,7 +199,7 @@ def test_a_server_that_falls_behind_is_told_of() -> None:
     ("wrong", "why"),
     [
         ({"connections": 0}, "connections must be 1 to"),
-        ({"batch": 2}, "batches are messages of the native protocol"),
+        ({"batch": 2}, "batches need --protocol native"),
         ({"protocol": "native", "batch": 51}, "does not fit in a window of 50"),
         ({"protocol": "http"}, "one of zookeeper, native"),
         ({"mix": {"push": 1}}, "'push' is no operation"),

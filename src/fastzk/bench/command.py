@@ -1,7 +1,7 @@
 """`fastzk-bench HOST:PORT,...`: a load for any server of ZooKeeper's protocol or of fastzk's native one, and what it gave.
 
     fastzk-bench 127.0.0.1:2181                                   as many getData as it gives
-    fastzk-bench 127.0.0.1:2181 --op set --connections 100
+    fastzk-bench 127.0.0.1:2181 --op set --connections 50
     fastzk-bench 127.0.0.1:2181 --mix get=90,set=10 --rate 20000  so many per second, with the latency at that load
     fastzk-bench 127.0.0.1:2281 --protocol native --batch 10 --json -
 
@@ -22,11 +22,13 @@ from fastzk.bench._load import bucket_floor
 from fastzk.bench.load import OPERATIONS, Address, Interrupted, Progress, UnreachableError, run
 from fastzk.bench.workload import DISTRIBUTIONS, PROTOCOLS, Result, Workload, error_name
 from fastzk.client.hosts import parse_hosts
+from fastzk.config import ConfigError
 from fastzk.defs import NATIVE_PORT, TLS_PORT, ZOOKEEPER_PORT
-from fastzk.errors import FastzkError
+from fastzk.errors import ConfigurationError, FastzkError
 
 JSON_VERSION = 1
 STATUS_CLEAN, STATUS_WORTHLESS, STATUS_USAGE = 0, 1, 2
+WHY_CLOSED = "a server does when it has lost its majority (fastzk status), or for a request above its --max-request-bytes"
 MIXED = {"get": 90, "set": 10}
 LABELS = {"p50": "p50", "p90": "p90", "p99": "p99", "p999": "p99.9", "max": "max"}
 
@@ -203,9 +205,11 @@ def main(arguments: Sequence[str] | None = None) -> int:
         result, is_interrupted = ended.result, True
     except KeyboardInterrupt:
         return fail("interrupted", STATUS_WORTHLESS)
-    except UnreachableError as error:
+    except (UnreachableError, ConfigError, ConfigurationError) as error:
         return fail(str(error), STATUS_USAGE)
-    except (ConnectionError, RuntimeError) as error:
+    except ConnectionError as error:
+        return fail(f"{error}; {WHY_CLOSED}", STATUS_WORTHLESS)
+    except RuntimeError as error:
         return fail(str(error), STATUS_WORTHLESS)
     except OSError as error:
         return fail(str(error), STATUS_USAGE)

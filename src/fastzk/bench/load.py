@@ -39,6 +39,7 @@ from fastzk.bench.connections import (
     receive_frame,
 )
 from fastzk.bench.workload import Result, Workload, error_name, percentiles
+from fastzk.text_files import password_in
 
 if TYPE_CHECKING:
     from fastzk.bench._load import Counts
@@ -134,7 +135,7 @@ def sockets(hosts: Sequence[Address], workload: Workload, count: int) -> Iterato
 
 @contextmanager
 def tunnels_for(workload: Workload) -> "Iterator[Tunnels | None]":
-    """What carries connections inside TLS; None in the clear.  Raises ConfigurationError, OSError."""
+    """What carries connections inside TLS; None in the clear.  Raises ConfigError, ConfigurationError, OSError."""
     if not workload.is_tls:
         yield None
         return
@@ -142,7 +143,7 @@ def tunnels_for(workload: Workload) -> "Iterator[Tunnels | None]":
     from fastzk.client.tunnels import Tunnels
 
     path = workload.tls_key_password_file
-    password = Path(path).read_text(encoding="utf-8").rstrip("\r\n") if path else None
+    password = password_in(Path(path)) if path else None
     ca, cert, key, crl = (each or None for each in (workload.tls_ca, workload.tls_cert, workload.tls_key, workload.tls_crl))
     tunnels = Tunnels(Tls(ca, cert, key, password, crl=crl))
     try:

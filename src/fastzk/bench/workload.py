@@ -69,7 +69,7 @@ class Workload:
             if getattr(self, name) not in allowed:
                 raise ValueError(f"{name} must be one of {', '.join(allowed)}, not {getattr(self, name)!r}")
         if self.protocol == "zookeeper" and self.batch > 1:
-            raise ValueError("batches are messages of the native protocol; over TCP all that is to be sent leaves together")
+            raise ValueError("batches need --protocol native; over ZooKeeper's all that is to be sent leaves together")
         if self.batch > self.window:
             raise ValueError(f"a batch of {self.batch} does not fit in a window of {self.window}")
         if not self.prefix.startswith("/") or self.prefix.endswith("/"):
