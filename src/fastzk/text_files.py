@@ -13,7 +13,6 @@ import codecs
 import re
 from collections.abc import Iterator
 from itertools import chain
-from pathlib import Path
 from typing import BinaryIO, NamedTuple
 
 from fastzk.config import ConfigError
@@ -44,12 +43,12 @@ def text_of(file: BinaryIO, where: str) -> str:
     return "\n".join("" if text.startswith("#") else text for text in _decoded(file, where))
 
 
-def password_in(path: Path) -> str:
-    """All of a file but the end of its line, as a node takes it: a password may have anything.  Raises ConfigError, OSError."""
+def password_of(data: bytes, where: str) -> str:
+    """All of a file but the end of its line, as a node takes it: a password may have anything.  Raises ConfigError."""
     try:
-        return path.read_bytes().rstrip(b"\r\n").decode()
+        return data.rstrip(b"\r\n").decode()
     except UnicodeDecodeError:
-        raise ConfigError(f"{path}: the password in it is not UTF-8; save it as UTF-8") from None
+        raise ConfigError(f"{where}: the password in it is not UTF-8; save it as UTF-8") from None
 
 
 def _decoded(file: BinaryIO, where: str) -> Iterator[str]:

@@ -39,7 +39,7 @@ from fastzk.bench.connections import (
     receive_frame,
 )
 from fastzk.bench.workload import Result, Workload, error_name, percentiles
-from fastzk.text_files import password_in
+from fastzk.text_files import password_of
 
 if TYPE_CHECKING:
     from fastzk.bench._load import Counts
@@ -143,7 +143,7 @@ def tunnels_for(workload: Workload) -> "Iterator[Tunnels | None]":
     from fastzk.client.tunnels import Tunnels
 
     path = workload.tls_key_password_file
-    password = password_in(Path(path)) if path else None
+    password = password_of(Path(path).read_bytes(), path) if path else None
     ca, cert, key, crl = (each or None for each in (workload.tls_ca, workload.tls_cert, workload.tls_key, workload.tls_crl))
     tunnels = Tunnels(Tls(ca, cert, key, password, crl=crl))
     try:

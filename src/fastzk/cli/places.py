@@ -19,7 +19,7 @@ import click
 from fastzk.addresses import NATIVE_SCHEMES, TLS_SCHEMES, ZOOKEEPER_SCHEMES, scheme_of
 from fastzk.client.hosts import Address, parse_hosts
 from fastzk.defs import NATIVE_PORT, TLS_PORT, ZOOKEEPER_PORT
-from fastzk.text_files import lines_of, password_in
+from fastzk.text_files import lines_of, password_of
 
 if TYPE_CHECKING:
     from fastzk.client.tls import Tls
@@ -90,7 +90,7 @@ class Place(NamedTuple):
         ca, cert, key, password_file, crl = self.tls
         for secret in filter(None, (key, password_file)):
             _warn_of_readers(Path(secret))
-        password = password_in(Path(password_file)) if password_file else None
+        password = password_of(Path(password_file).read_bytes(), password_file) if password_file else None
         return {"use_ssl": True, "ca": ca, "certfile": cert, "keyfile": key, "keyfile_password": password, "crl": crl}
 
     def tls_client(self) -> "Tls | None":
