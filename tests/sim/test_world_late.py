@@ -8,8 +8,10 @@ from collections import deque
 from typing import NamedTuple
 
 import pytest
+from calm import Calm
 
 from fastzk._core.apply.blocks import make_entry
+from fastzk._core.apply.machine import RULES
 from fastzk._core.tree.reads import answer
 from fastzk.node.engine.worker_links import TOUCH, WRITES
 from support.model import packed
@@ -243,3 +245,18 @@ def test_a_clock_that_was_wrong_for_all_is_put_right_and_ttls_count_the_time_tha
     assert owner.names() == ["day", "late"]
     owner.wait(20)
     assert owner.names() == ["day"]
+
+
+class FounderFallsSilent(Calm):
+    """One that does not lead stands still for good, from the first election on."""
+
+    def leads(self, host: Host, epoch: int) -> None:
+        super().leads(host, epoch)
+        next(other for other in self.hosts.values() if other is not host).resumes_us = DAY
+
+
+def test_a_new_ensemble_knows_what_is_late_though_a_founder_never_answers_its_leader() -> None:
+    """Its leader once waited to hear of that one's version, and a late create brought an ended session back meanwhile."""
+    core = FounderFallsSilent().leader_host().core
+    assert core is not None
+    assert core.machine.rules == RULES

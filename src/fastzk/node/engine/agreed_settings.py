@@ -7,7 +7,8 @@
             proposed when the operator says so (finalize()) and every member knows these rules.  Where no member's data is older
             than they are there is no way back to be kept open, and nobody is asked
 
-For both the leader asks the others (wire/clock_messages.py) once in ASK_MS, and only while something is to be settled."""
+For both the leader asks the others (wire/clock_messages.py) once in ASK_MS, and only while something is to be settled.
+Founders tell each other unasked: they have all been heard before anybody leads, and one of them may never be again."""
 
 from __future__ import annotations
 
@@ -57,6 +58,10 @@ class AgreedSettings:
             return
         self._heard[sender] = message, now_ms
         self.clock.on_message(sender, message.wall_ms, now_ms)
+
+    def introduce(self, wall_ms: int) -> None:
+        """This node is new: whoever comes to lead need not ask it."""
+        self._nodes.send_all(Clock(wall_ms, RULES, self._first_rules))
 
     def begin(self, now_ms: int, wall_ms: int, membership: Membership) -> list[tuple[int, bytes]]:
         """This node begins to lead.  The log may have rested for long, and what it says of the rules is not applied yet."""

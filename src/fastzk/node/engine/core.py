@@ -219,6 +219,8 @@ class NodeCore:
         is_one_silent = self._silence.look(self._led(), self._ticks)
         if is_one_silent:
             self.session_clock.lose(limits.SILENT_TICKS * limits.TICK_MS)
+        if self.rejoining.is_new:
+            self._agreed_settings.introduce(self._wall_ms)
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
             self._nodes.send_all(self._present())
         self.worker_updates.tick()
