@@ -94,13 +94,14 @@ def test_who_is_cancelled_leaves_no_watch(clients: Clients, native_hosts: tuple[
     async def story() -> None:
         async with AsyncClient(native_hosts[0]) as client:
             await client.sync("/")
-            for pause_s in (0.0, 0.003, MOMENT_S):
+            for pause_s in (MOMENT_S, 0.003, 0.0):
                 task = asyncio.ensure_future(wait(client))
                 await asyncio.sleep(pause_s)
                 task.cancel()
                 with pytest.raises(asyncio.CancelledError):
                     await task
-            # What it had begun is taken back in a thread.
+            # What it had begun is taken back in a thread, which may not even have asked for its watch yet.
+            await asyncio.to_thread(client.threads.shutdown)
             session = client.blocking._session
             assert session is not None
             await asyncio.to_thread(wait_for, lambda: len(session.watches) <= 1, WAIT_S, "none but that of the members")
