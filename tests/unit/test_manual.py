@@ -224,7 +224,7 @@ def test_the_page_of_limits_has_each_with_its_number() -> None:
 def test_the_readme_s_figures_are_those_of_the_page_of_performance() -> None:
     measured = (DOCS / "performance.md").read_text()
     figures = [
-        cell.removesuffix(" times") for row in rows("../README.md") if len(row) == 3 for cell in row[1:] if re.match(r"\d", cell)
+        cell.partition(" times")[0] for row in rows("../README.md") if len(row) == 3 for cell in row[1:] if re.match(r"\d", cell)
     ]
     assert len(figures) > 5
     unknown = [figure for figure in figures if not re.search(rf"(?<![\d.,]){re.escape(figure)}", measured)]
