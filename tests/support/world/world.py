@@ -25,6 +25,7 @@ from fastzk._core.tree.reads import answer
 from fastzk.config import Address
 from fastzk.node.engine import snapshots
 from fastzk.raft.messages import AppendReply, Range, Synced
+from fastzk.state.log_clock import STEADY_MS
 from support.checkers import ensure
 from support.events import EventHeap, Trace
 from support.network import SimNetwork
@@ -92,6 +93,8 @@ class Simulation:
         self.lossy: set[int] = set()
         # A node that has lost something may not know it before.
         self.unnoticed_us: dict[int, int] = {}
+        # When a leader was last the only voter, and when the newest one began.
+        self._alone_us = self._led_us = 0
         peers = {node_id: Address("127.0.0.1", 2880 + node_id) for node_id in node_ids}
         self.hosts = {node_id: ToughHost(self, node_id, peers if len(peers) > 1 else {}) for node_id in node_ids}
         # Empty directories that were given the number of a node that lives, and by whom they are reached in its place: (from, to).
@@ -353,6 +356,7 @@ class Simulation:
 
     def leads(self, host: Host, epoch: int) -> None:
         """A node has won an epoch, and opens it."""
+        self._led_us = self.heap.now_us
         first = self._leaders.setdefault(epoch, (host.node_id, host.uid))
         self.trace.line(f"{host.node_id} leads {epoch}")
         self.count("leader")
@@ -416,10 +420,12 @@ class Simulation:
         are_right = not (self.clocks_wrong or self.draw.wall_step or self.draw.drift)
         if not are_right or not self.clocks_right_us:
             return
-        leader = self.leader()
+        leader, now_us = self.leader(), self.heap.now_us
         if leader is not None and leader.core is not None and len(leader.core.peer.membership.voters) == 1:
-            self.clocks_right_us = self.heap.now_us  # who has nobody to ask believes his clock only after a minute
-        if self.heap.now_us - self.clocks_right_us > TIME_US:
+            self._alone_us = now_us
+        # Who has nobody to ask believes his own clock once it has gone evenly for long, while he leads.
+        due_us = min(max(self.clocks_right_us, self._alone_us), max(self.clocks_right_us, self._led_us) + STEADY_MS * 1000)
+        if now_us - due_us > TIME_US:
             off_ms = self.judge.last_time_ms - self.hosts[1].wall_ms()
             ensure(off_ms <= TIME_MS_MAX, "C17", f"the log's time is {off_ms} ms ahead, and all clocks have been right for long")
 
