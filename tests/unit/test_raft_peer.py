@@ -211,6 +211,22 @@ def test_a_vote_is_given_once_in_an_epoch_and_repeated_to_whom_it_was_given() ->
         assert messages(peer) == [(sender, VoteReply(1, 1, is_granted, False, asker=0))]
 
 
+def test_a_candidate_that_asks_again_and_again_is_not_waited_for_longer() -> None:
+    """One that falls deaf asks at each tick until its own time is over; its voters' time would only begin then."""
+    waited = []
+    for is_repeated in (False, True):
+        peer = new_peer()
+        peer.step(Vote(2, 1, 0, 0, False))
+        ticks = 0
+        while peer.role is Role.FOLLOWER and ticks < 100:
+            if is_repeated:
+                peer.step(Vote(2, 1, 0, 0, False))
+            peer.tick()
+            ticks += 1
+        waited.append(ticks)
+    assert waited[0] == waited[1] < 100
+
+
 def test_a_vote_survives_a_restart() -> None:
     disk = RangeDisk()
     disk.hard_state = (4, 2)

@@ -120,7 +120,7 @@ class Elector:
             self._follow(vote.epoch, None)
         is_free = self.vote is None or self.vote == vote.sender
         is_granted = self.is_sound and vote.epoch == self.epoch and is_free and self._is_up_to_date(vote)
-        if is_granted:
+        if is_granted and self.vote is None:  # who asks again has not heard it, and may never: the wait does not begin anew
             self.vote = vote.sender
             self._rest()
             self._is_expecting = True
