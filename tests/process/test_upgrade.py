@@ -4,12 +4,17 @@ back until the last node is upgraded; clients write all the while, and lose neit
 Method: as test_day.py, with the former version's own program, whose path FASTZK_FORMER_NODE has: `make upgrade` builds it."""
 
 import os
+import shutil
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from fastzk import Client
+from fastzk.node.engine.agreed_settings import ASK_MS
+from fastzk.testing.ensemble import Ensemble, node_command
 from support.chaos.namespaces import NoNamespaces
 from support.day import TLS, VENV, Day, Writer
 from support.machines import Machines, own_network
@@ -72,3 +77,40 @@ def test_from_a_former_version_and_back_and_on_to_tls_while_clients_write(day: D
         (command,) = (command for _, command in day.steps("operating.md", "End an upgrade"))
         day.type(ADMIN, command.replace("fastzk", f"fastzk -s zk1:2182,zk2:2182,zk3:2182 {ADMINISTRATOR}"))
         check()
+
+
+def mixed(former: Path, disk: Path, former_count: int) -> Ensemble:
+    """Three nodes, of which the first are of the former version."""
+    ensemble = Ensemble(3, disk)
+    for node in ensemble.nodes[:former_count]:
+        node.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+    return ensemble
+
+
+def test_a_node_of_a_former_version_has_nothing_to_complain_of_under_a_new_leader(former: Path, disk: Path) -> None:
+    with mixed(former, disk, 1) as ensemble, Client(ensemble.node(3).native_host) as client:
+        old = ensemble.node(1)
+        old.stop()
+        client.create("/led")
+        said = len(old.log_path.read_text())
+        ensemble.restart(old)
+        end_s = time.monotonic() + 2 * ASK_MS / 1000
+        while time.monotonic() < end_s:
+            client.set("/led", b"by a new node")
+        assert old.mode() == "follower"
+        assert "dropped a message" not in old.log_path.read_text()[said:]
+
+
+@pytest.mark.parametrize("former_count", [1, 2])
+def test_nodes_of_both_versions_found_an_ensemble_and_a_new_one_returns_empty(former: Path, disk: Path, former_count: int) -> None:
+    with mixed(former, disk, former_count) as ensemble:
+        new = ensemble.node(3)
+        with Client(new.native_host) as client:
+            client.create("/founded", b"by both")
+        ensemble.digest()
+        new.kill9()
+        shutil.rmtree(new.data_dir)
+        ensemble.restart(new)
+        with Client(new.native_host) as client:
+            assert client.get("/founded")[0] == b"by both"
+        ensemble.digest()

@@ -81,6 +81,21 @@ def test_a_head_says_what_its_version_reads(pair: Pair) -> None:
     assert not pair.two.knows_synced(1)
 
 
+def test_what_an_earlier_version_would_complain_of_is_not_sent_to_it(pair: Pair) -> None:
+    pair.send(pair.two, 1, b"linked")
+    pair.two.send_all([b"to who is not heard yet"], is_later=True)
+    pair.send(pair.one, 2, b"of today")
+    pair.receive(pair.two, 1)
+    pair.two.send_all([b"to who is of today"], is_later=True)
+    with bare(pair) as dealer:
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 1, 0, 5, 1), b"of an earlier version"])
+        pair.receive(pair.two, 1)
+    pair.two.send_all([b"unknown there"], is_later=True)
+    pair.two.send_all([b"known to all"])
+    heard = [parts[0] for _, parts in pair.receive(pair.one, 4)]
+    assert heard == [b"linked", b"to who is not heard yet", b"to who is of today", b"known to all"]
+
+
 def test_nonsense_is_dropped(pair: Pair, caplog: pytest.LogCaptureFixture) -> None:
     with bare(pair) as dealer:
         good = HEAD.pack(MAGIC, VERSION, 0, 1, 1, 0, 7, 1)

@@ -149,10 +149,13 @@ class Links:
             self._sequence[self._prepared_for] = sequence + count
         return self.acks.told_index
 
-    def send_all(self, parts: Sequence[bytes]) -> None:
-        """Sends to every other node; it does not matter whether it arrives."""
+    def send_all(self, parts: Sequence[bytes], *, is_later: bool = False) -> None:
+        """Sends to every other node; it does not matter whether it arrives.
+
+        is_later: versions whose heads name no abilities do not know it, and would warn of it in their logs."""
         for peer in self._dialers:
-            self.send(peer, parts)
+            if not is_later or peer not in self._inbound or self.knows_askers(peer):
+                self.send(peer, parts)
 
     def receive(self, ready: list[object]) -> list[tuple[int, list[bytes]]]:
         """(sender, parts) of what has arrived at the sources that are ready, at most a turn's worth."""

@@ -38,6 +38,7 @@ from fastzk.storage.shm import map_aligned
 from fastzk.transport._ack_sender import AckSender
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.peer_links import Links
+from fastzk.wire.clock_messages import Clock
 from fastzk.wire.ensemble import REPLY_INDEX_AT, EnsembleMessage, WireError, decode, encode
 
 if TYPE_CHECKING:
@@ -72,7 +73,7 @@ class LinkedNodes:
 
     def send_all(self, message: EnsembleMessage) -> None:
         if self.links is not None:
-            self.links.send_all(encode(message))
+            self.links.send_all(encode(message), is_later=isinstance(message, Clock))
 
     @property
     def acks(self) -> AckSender | None:
