@@ -104,10 +104,19 @@ def test_the_json_has_rates_percentiles_and_histograms(tmp_path: Path, capsys: p
 
 def test_a_file_that_cannot_be_written_is_told_and_the_result_too(capsys: pytest.CaptureFixture[str]) -> None:
     with judging() as judge:
-        assert main([host_of(judge), *BRIEF, "--json", "/nowhere/result.json"]) == 2
+        assert main([host_of(judge), *BRIEF, "--json", "/dev/full"]) == 2
     told = capsys.readouterr()
     assert "per second" in told.out
-    assert "/nowhere/result.json" in told.err
+    assert "--json /dev/full: No space left" in told.err
+
+
+@pytest.mark.parametrize(("name", "says"), [("nowhere/result.json", "there is no directory"), (".", "is a directory")])
+def test_a_place_where_no_file_can_be_is_told_before_the_load(
+    name: str, says: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        parse(["127.0.0.1", "--json", str(tmp_path / name)])
+    assert f"--json {tmp_path / name}: {says}" in capsys.readouterr().err
 
 
 def test_error_answers_have_status_1_and_are_named(capsys: pytest.CaptureFixture[str]) -> None:

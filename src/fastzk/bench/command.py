@@ -10,6 +10,7 @@ that is not there."""
 
 import argparse
 import json
+import os
 import signal
 import sys
 from collections.abc import Mapping, Sequence
@@ -104,9 +105,20 @@ def parse(arguments: Sequence[str]) -> tuple[list[Address], Workload, str | None
         addresses, chroot = parse_hosts(hosts, port, schemes)
         options["prefix"] = chroot + options["prefix"]
         options["mix"] = parse_mix(mix) if mix else MIXED if op == "mix" else {op or "get": 100}
+        if json_path not in (None, "-"):
+            check_place(json_path)
         return [(each.host, each.port) for each in addresses], Workload(**options), json_path
     except (ValueError, FastzkError) as error:
         known.error(str(error))
+
+
+def check_place(path: str) -> None:
+    """Raises ValueError where no file can be written, so that no load is run in vain."""
+    directory = os.path.dirname(path) or "."
+    if os.path.isdir(path):
+        raise ValueError(f"--json {path}: is a directory; name a file")
+    if not os.path.isdir(directory):
+        raise ValueError(f"--json {path}: there is no directory {directory}")
 
 
 def parse_mix(text: str) -> dict[str, int]:
@@ -219,7 +231,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         try:
             write_json(for_programs(hosts, workload, result, is_interrupted), json_path)
         except OSError as error:
-            return fail(str(error), STATUS_USAGE)
+            return fail(f"--json {json_path}: {error.strerror or error}", STATUS_USAGE)
     if result.operations == 0:
         return fail("interrupted before anything was measured" if is_interrupted else "nothing was answered", STATUS_WORTHLESS)
     return STATUS_CLEAN if result.is_clean else STATUS_WORTHLESS
