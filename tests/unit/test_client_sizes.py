@@ -44,6 +44,14 @@ def test_what_waits_for_a_server_that_does_not_take_it_fails_alone(takes: int) -
     assert len(script.session.flow.queue) == 2
 
 
+@pytest.mark.parametrize(("version", "is_gateway"), [(0, True), (1, False)])
+def test_only_who_may_be_behind_a_gateway_hears_that_no_larger_limit_is_learned_there(version: int, is_gateway: bool) -> None:
+    script = Script(version=version)
+    connect(script, 0)
+    script.submit(put("/large", LARGE))
+    assert ("zk://" in str(failures(script)["/large"])) == is_gateway
+
+
 def test_what_was_sent_to_a_server_that_took_more_may_have_been_done() -> None:
     script = Script(version=1)
     connect(script, 2 * LARGE)

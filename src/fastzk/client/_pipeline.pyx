@@ -114,8 +114,10 @@ cdef class Pipeline:
         if not self.is_too_large(body):
             return None
         size = PyBytes_GET_SIZE(body) + REQUEST_HEADER_SIZE
-        # A server that takes what all do says nothing of it, and one behind ZooKeeper's protocol (zk://) never does.
-        more = "; over zk:// a larger one is not learned" if self.request_bytes_max == FRAME_BYTES_MAX else ""
+        # A server that takes what all do says nothing of it, and one behind ZooKeeper's protocol (zk://), which remembers no
+        # results, never does.
+        may_take_more = self.request_bytes_max == FRAME_BYTES_MAX and not self.is_remembered
+        more = "; over zk:// a larger one is not learned" if may_take_more else ""
         return _BadArgumentsError(
             f"a request of {size} bytes; the server takes {self.request_bytes_max} (--max-request-bytes){more}")
 
