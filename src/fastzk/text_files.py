@@ -43,22 +43,37 @@ def text_of(file: BinaryIO, where: str) -> str:
     return "\n".join("" if text.startswith("#") else text for text in _decoded(file, where))
 
 
+def password_bytes_of(data: bytes, where: str) -> bytes:
+    """All of a file but its mark and the end of its line: a password may have anything.  Raises ConfigError."""
+    name = _wide_name(data)
+    plain = _wide_text(data, name, where).encode() if name else data.removeprefix(codecs.BOM_UTF8)
+    return plain.rstrip(b"\r\n")
+
+
 def password_of(data: bytes, where: str) -> str:
-    """All of a file but the end of its line, as a node takes it: a password may have anything.  Raises ConfigError."""
+    """The same for who needs a text.  Raises ConfigError."""
     try:
-        return data.rstrip(b"\r\n").decode()
+        return password_bytes_of(data, where).decode()
     except UnicodeDecodeError:
         raise ConfigError(f"{where}: the password in it is not UTF-8; save it as UTF-8") from None
 
 
+def _wide_name(data: bytes) -> str:
+    """Of the encoding whose mark it begins with, unless that is UTF-8; else empty."""
+    return next((name for mark, name in _WIDE.items() if data.startswith(mark)), "")
+
+
+def _wide_text(data: bytes, name: str, where: str) -> str:
+    try:
+        return data.decode(name)
+    except UnicodeDecodeError:  # which would show the bytes, of a secret perhaps
+        raise ConfigError(f"{where}: begins as {name} does, but is none; save it as UTF-8") from None
+
+
 def _decoded(file: BinaryIO, where: str) -> Iterator[str]:
     first = file.readline()
-    name = next((name for mark, name in _WIDE.items() if first.startswith(mark)), "")
-    if name:
-        try:
-            text = (first + file.read()).decode(name)
-        except UnicodeDecodeError as error:
-            raise ConfigError(f"{where}: begins as {name} does, but is none; save it as UTF-8") from error
+    if name := _wide_name(first):
+        text = _wide_text(first + file.read(), name, where)
         yield from (line.strip(_BLANK) for line in re.split("\r\n?|\n", text))
         return
     number = 0

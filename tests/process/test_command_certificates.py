@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives import serialization
 from kazoo.client import KazooClient
 from kazoo.security import make_acl
 
@@ -170,6 +171,26 @@ def test_without_the_library_it_says_how_to_get_it(tmp_path: Path) -> None:
     assert "`pip install cryptography`" in done.stderr
 
 
+def test_the_command_line_takes_its_key_s_password_from_a_file_however_that_is_saved(tmp_path: Path) -> None:
+    certs, locked, password = tmp_path / "certs", tmp_path / "locked.key", tmp_path / "password"
+    for words in (["ca"], ["node", "localhost"], ["client", "alice"]):
+        fastzk(tmp_path, "cert", *words, "--dir", str(certs))
+    key = authority.read_key((certs / "client.alice.key").read_bytes())
+    locking = serialization.BestAvailableEncryption("s\u00e9same".encode())
+    locked.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, locking))
+    (port,) = free_ports(1)
+    tls = ["--zk-tls", f"127.0.0.1:{port}", "--tls-ca", f"{certs}/ca.crt"]
+    tls += ["--tls-cert", f"{certs}/node.localhost.crt", "--tls-key", f"{certs}/node.localhost.key"]
+    asking = ["-s", f"localhost:{port}", "--tls-ca", f"{certs}/ca.crt", "--tls-cert", f"{certs}/client.alice.crt"]
+    asking += ["--tls-key", str(locked), "--tls-key-password-file", str(password), "whoami"]
+    with Ensemble(1, tmp_path, tls):
+        for saved in ("utf-8", "utf-8-sig", "utf-16"):
+            password.write_text("s\u00e9same\r\n", saved)
+            assert "CN=alice" in fastzk(tmp_path, *asking).stdout
+        password.write_text("s\u00e9same\n", "latin-1")
+        assert f"{password}: the password in it is not UTF-8" in fastzk(tmp_path, *asking, code=1).stderr
+
+
 def test_a_password_keeps_the_authority_s_key_and_signs_all_the_same(tmp_path: Path) -> None:
     certs = ["--dir", str(tmp_path / "certs")]
     password, wrong = tmp_path / "password", tmp_path / "wrong"
@@ -179,6 +200,7 @@ def test_a_password_keeps_the_authority_s_key_and_signs_all_the_same(tmp_path: P
     assert b"ENCRYPTED" in (tmp_path / "certs" / "ca.key").read_bytes()
     assert "--password-file FILE says it" in fastzk(tmp_path, "cert", "node", "h1", *certs, code=1).stderr
     assert "not the password" in fastzk(tmp_path, "cert", "node", "h1", *certs, "--password-file", str(wrong), code=1).stderr
+    password.write_text("s\u00e9same\r\n", "utf-16")  # as PowerShell's `>` has it
     fastzk(tmp_path, "cert", "node", "h1", *certs, "--password-file", str(password))
     assert b"ENCRYPTED" not in (tmp_path / "certs" / "node.h1.key").read_bytes(), "no node is asked for it"
     fastzk(tmp_path, "cert", "ca", "--renew", *certs, "--password-file", str(password))

@@ -8,7 +8,7 @@ import io
 import pytest
 
 from fastzk.config import ConfigError
-from fastzk.text_files import lines_of, text_of
+from fastzk.text_files import lines_of, password_bytes_of, text_of
 
 TEXT = "# people\nZoë:secret\n\n  # staff\nbob:pa ss\n"
 LINES = [(2, "Zoë:secret"), (5, "bob:pa ss")]
@@ -45,6 +45,18 @@ def test_a_text_is_the_same_in_every_form(data: bytes) -> None:
 def test_what_is_no_text_is_named(data: bytes, says: str) -> None:
     with pytest.raises(ConfigError, match=says):
         list(lines_of(io.BytesIO(data), "users"))
+
+
+@pytest.mark.parametrize("saved", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+@pytest.mark.parametrize("end", ["", "\n", "\r\n"])
+def test_a_password_is_the_same_in_every_form_and_keeps_its_spaces(saved: str, end: str) -> None:
+    assert password_bytes_of(f" #Zoë {end}".encode(saved), "file") == " #Zoë ".encode()
+
+
+def test_a_password_need_be_no_text_unless_it_begins_as_one() -> None:
+    assert password_bytes_of(b"\x80\xff\n", "file") == b"\x80\xff"
+    with pytest.raises(ConfigError, match="file: begins as UTF-16 does"):
+        password_bytes_of(codecs.BOM_UTF16_LE + b"odd", "file")
 
 
 def test_nothing_is_read_ahead_of_a_line() -> None:

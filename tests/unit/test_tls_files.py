@@ -111,8 +111,8 @@ def test_a_key_s_password_stands_in_a_file(made: tuple[Certificate, Certificate]
     options = ["-in", server.key, "-aes256", "-passout", "pass:two words", "-out", locked]
     subprocess.run(["openssl", *command, *options], check=True, capture_output=True)
     tls = TlsConfig(Address("127.0.0.1", 1), server.certificate, locked, ca.certificate, key_password=password)
-    for text in ("two words", "two words\r\n"):
-        password.write_text(text)
+    for text, saved in (("two words", "ascii"), ("two words\r\n", "ascii"), ("two words", "utf-8-sig"), ("two words\n", "utf-16")):
+        password.write_text(text, saved)
         make_context(tls)
     for text, says in (
         ("two", f"is not the password of --tls-key {locked}"),

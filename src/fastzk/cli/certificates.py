@@ -22,6 +22,7 @@ import click
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.cli.files import replacing
 from fastzk.node.security.certificates import subject_name
+from fastzk.text_files import password_bytes_of
 
 if TYPE_CHECKING:
     from types import ModuleType
@@ -191,11 +192,11 @@ class _Pair:
         return key
 
     def _password(self) -> bytes | None:
-        """What was said of it.  Raises click.ClickException."""
+        """What was said of it.  Raises click.ClickException, ConfigError."""
         if self._password_file is None:
             return None
         try:
-            password = self._password_file.read_bytes().rstrip(b"\r\n")
+            password = password_bytes_of(self._password_file.read_bytes(), str(self._password_file))
         except OSError as error:
             raise click.ClickException(f"{self._password_file}: {error.strerror}") from error
         if not password:

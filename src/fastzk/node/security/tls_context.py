@@ -24,6 +24,7 @@ from fastzk.node.security.certificates import from_pem, subject_name
 from fastzk.node.security.key_stores import is_store, pem_of_store
 from fastzk.node.security.refused_certificates import Refused, read_refused
 from fastzk.storage.shm import create_shared
+from fastzk.text_files import password_bytes_of
 
 PASSWORD_BYTES_MAX = 1024  # OpenSSL's
 
@@ -209,12 +210,12 @@ def _key(tls: TlsConfig, where: str, password: bytes) -> list[str]:
 
 
 def _password(tls: TlsConfig) -> bytes:
-    """What the file of a key's password holds, without the end of its line; empty without a file.  Raises ConfigError."""
+    """What the file of a key's password says; empty without a file.  Raises ConfigError."""
     if tls.key_password is None:
         return b""
     where = f"{tls.options}-key-password-file {tls.key_password}"
     try:
-        password = tls.key_password.read_bytes().rstrip(b"\r\n")
+        password = password_bytes_of(tls.key_password.read_bytes(), where)
     except OSError as error:
         raise ConfigError(f"{where}: {error.strerror or error}") from error
     if not 0 < len(password) <= PASSWORD_BYTES_MAX:
