@@ -294,7 +294,7 @@ def test_the_command_line_says_what_is_wrong(site: Site, tmp_path: Path) -> None
     key.chmod(0o644)
     done = fastzk(tmp_path, "-s", site.hosts, *site.options(), "--tls-key", str(key), "exists", "/")
     assert f"every user of this machine can read {key}" in done.stderr
-    done = fastzk(tmp_path, "-s", site.hosts, *site.options(), "--tls-key", str(tmp_path / "none"), "exists", "/", code=1)
+    done = fastzk(tmp_path, "-s", site.hosts, *site.options(), "--tls-key", str(tmp_path / "none"), "exists", "/", code=2)
     assert f"{tmp_path / 'none'}: No such file" in done.stderr
     for scheme in ("", "zk://"):
         done = fastzk(tmp_path, "-s", f"{scheme}{site.hosts}", "--tls-ca", site.files()["ca"], "ls", "/", code=69)

@@ -474,3 +474,16 @@ def test_what_a_command_leaves_in_the_background_is_left_alone(client: Client, r
     pid = int(run("lock", "/l", "--", "sh", "-c", "sleep 60 > /dev/null 2>&1 & echo $!").stdout)
     assert process_name(pid), "it has ended with the command"
     os.kill(pid, signal.SIGKILL)
+
+
+def test_exists_says_no_only_when_it_has_asked(run: Run, client: Client, tmp_path: Path) -> None:
+    """A script that takes 1 for "it is not there" would make anew, or give up, what is."""
+    client.create("/closed", acl=[make_digest_acl("zoe", "secret", all=True)])
+    run("exists", "/none", code=1)
+    run("exists", "/closed", code=2)
+    run("Exists", "/no\x01path", code=2)
+    run("--auth-file", str(tmp_path / "none"), "exists", "/", code=2)
+    run(given="exists /none\n", code=1)
+    run(given="exists /closed\n", code=2)
+    run("get", "/closed", code=1)
+    client.delete("/closed")

@@ -8,7 +8,7 @@ Exit codes, besides those of a command that `lock`, `elect` and `queue pop` run:
 
     0     done
     1     the answer is no: there is no such znode, it exists already, another has the lock, the ACL does not allow it, ...
-    2     it was asked for in the wrong way
+    2     it was asked for in the wrong way; or `exists` could not find out
     69    no server answers, or did not to the end (EX_UNAVAILABLE)
     130   Ctrl-C"""
 
@@ -237,6 +237,7 @@ cli.add_command(help_)
 def run_line(connection: Connection, line: str) -> int | None:
     """One command of many over a connection; gives its exit code, or None when it ends them.  Errors are told, not raised."""
     is_json = connection.is_json  # -o of one command is not that of the next
+    command = None
     try:
         words = words_of(line)
         if not words:
@@ -245,11 +246,12 @@ def run_line(connection: Connection, line: str) -> int | None:
             return None
         if words[0] not in ("history", "redo"):
             connection.remember(line)
-        result = _found(words[0]).main(words[1:], prog_name=words[0], standalone_mode=False, obj=connection)
+        command = _found(words[0])
+        result = command.main(words[1:], prog_name=words[0], standalone_mode=False, obj=connection)
     except BrokenPipeError:
         raise  # nobody reads any more: run() ends
     except (click.ClickException, click.Abort, FastzkError, ValueError, OSError, KeyboardInterrupt) as error:
-        return tell(error, connection)
+        return tell(error, connection, command=command.name if command else None)
     finally:
         connection.is_json = is_json
     return result if isinstance(result, int) else 0
@@ -265,8 +267,9 @@ def _found(name: str) -> click.Command:
     return command
 
 
-def tell(error: BaseException, connection: Connection | None, is_json: bool = False) -> int:
-    """Tells an error, to people or to a program; gives the exit code.  is_json: what was asked for before there is a connection."""
+def tell(error: BaseException, connection: Connection | None, is_json: bool = False, command: str | None = None) -> int:
+    """Tells an error, to people or to a program; gives the exit code.  is_json: what was asked for before there is a connection;
+    command: the name of the one that has failed."""
     if isinstance(error, click.Abort | KeyboardInterrupt):
         click.echo(err=True)
         return INTERRUPTED
@@ -284,6 +287,8 @@ def tell(error: BaseException, connection: Connection | None, is_json: bool = Fa
             text = f"{error.filename}: {reason}" if error.filename else reason
         case _:
             text = str(error)
+    if code == 1 and command == "exists":  # which is its answer "no"
+        code = 2
     if is_json or (connection is not None and connection.is_json):
         where = {} if connection is None or connection.line is None else {"line": connection.line}
         click.echo(json_line({"error": text, "type": type(error).__name__, "code": code} | where), err=True)
@@ -350,4 +355,5 @@ def _run_command() -> int:
     except (click.ClickException, click.Abort, FastzkError, ValueError, OSError, KeyboardInterrupt) as error:
         if context is None:  # whether JSON was asked for stands in what was understood
             context = cli.make_context("fastzk", sys.argv[1:], resilient_parsing=True)
-        return tell(error, context.obj, context.params.get("is_json") or context.params.get("output") == "json")
+        is_json = context.params.get("is_json") or context.params.get("output") == "json"
+        return tell(error, context.obj, is_json, context.invoked_subcommand)

@@ -126,7 +126,7 @@ def stat(connection: Connection, path: str, is_watching: bool) -> None:
 @click.argument("path", callback=filled)
 @pass_connection
 def exists(connection: Connection, path: str) -> int:
-    """Whether PATH is there, by the exit code: 0 for yes, 1 for no."""
+    """Whether PATH is there, by the exit code: 0 for yes, 1 for no, another when it cannot be found out."""
     is_there = connection.client.exists(path) is not None
     if connection.is_json or connection.is_shell or sys.stdout.isatty():
         connection.say({"path": path, "exists": is_there}, "yes" if is_there else "no")
