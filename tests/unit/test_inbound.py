@@ -41,3 +41,32 @@ def test_another_directory_takes_the_number_only_of_who_is_silent() -> None:
     assert inbound.on_message(8, 6, 1, SUCCESSION_S / 2) is Heard.STRANGER
     assert inbound.on_message(8, 6, 2, SUCCESSION_S + 0.1) is Heard.NEXT
     assert inbound.on_message(UID, 5, 2, SUCCESSION_S + 0.2) is Heard.STRANGER
+
+
+def test_whom_the_log_puts_in_its_place_is_heard_at_once_though_the_former_one_goes_on() -> None:
+    """A node that had missed the farewell took ten seconds to hear the only one with whom it was a majority."""
+    inbound = Inbound()
+    inbound.on_message(UID, 5, 1, 1.0)
+    inbound.replace(UID, 8)
+    assert inbound.on_message(UID, 5, 2, 1.1) is Heard.NEXT
+    assert inbound.on_message(8, 6, 1, 1.1) is Heard.STRANGER, "one directory at a time"
+    assert inbound.on_message(9, 7, 1, 1.2) is Heard.STRANGER
+    assert inbound.on_message(8, 6, 2, 1.3) is Heard.NEXT
+    assert inbound.on_message(UID, 5, 3, 1.4) is Heard.STRANGER
+
+
+@pytest.mark.parametrize(
+    ("changes", "heard"),
+    [
+        ([(0, 8)], Heard.NEXT),
+        ([(UID, 9), (9, 8)], Heard.NEXT),
+        ([(UID, 8), (8, UID)], Heard.STRANGER),  # the entry was cut
+        ([(9, 8)], Heard.STRANGER),  # of long ago
+    ],
+)
+def test_only_the_last_successor_of_who_is_listened_to_need_not_wait(changes: list[tuple[int, int]], heard: Heard) -> None:
+    inbound = Inbound()
+    inbound.on_message(UID, 5, 1, 1.0)
+    for former, named in changes:
+        inbound.replace(former, named)
+    assert inbound.on_message(8, 6, 1, 1.1) is heard

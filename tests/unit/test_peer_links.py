@@ -81,6 +81,16 @@ def test_a_head_says_what_its_version_reads(pair: Pair) -> None:
     assert not pair.two.knows_synced(1)
 
 
+def test_a_directory_that_the_log_names_is_heard_at_once(pair: Pair) -> None:
+    pair.send(pair.one, 2, b"of the former one")
+    pair.receive(pair.two, 1)
+    pair.two.replace_directory(1, 1, 77)
+    with bare(pair) as dealer:
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 77, 0, 5, 1), b"of the new one"])
+        assert pair.receive(pair.two, 1) == [(1, [b"of the new one"])]
+    assert pair.two.directory(1) == 77
+
+
 def test_what_an_earlier_version_would_complain_of_is_not_sent_to_it(pair: Pair) -> None:
     pair.send(pair.two, 1, b"linked")
     pair.two.send_all([b"to who is not heard yet"], is_later=True)

@@ -1,6 +1,7 @@
 """What a node takes in of another's link, by the numbers in the head of each message: sans-IO, so a simulation runs it, too.
 
-    uid          of the sender's data directory: while one node of a number is alive, another that calls itself so is not heard
+    uid          of the sender's data directory: while one node of a number is alive, another that calls itself so is not heard,
+                 unless the log has put it in that one's place
     incarnation  random for each process: what comes of an older one is an echo, and dropped
     sequence     1, 2, 3... of one incarnation: a hole is seen, what is repeated or late is dropped
 
@@ -39,6 +40,7 @@ class Inbound:
     knows_askers: bool = False  # as the head of the last message says that was taken in
     knows_synced: bool = False  # likewise
     heard_s: float = 0.0  # when it last said something
+    _successor: int = 0  # the directory that the log has put in the place of `uid`
     _incarnation: int = 0
     _sequence: int = 0
     _taken_s: float = 0.0  # when something was last taken in
@@ -48,11 +50,20 @@ class Inbound:
         """Its process is gone: one with another directory may take its place."""
         self.heard_s = -SUCCESSION_S
 
+    def replace(self, former: int, named: int) -> None:
+        """The log names another directory for this node than it did; 0: none.  If it is the one that is listened to whose place is
+        taken, the new one need not wait.  A node that is catching up meets changes of long ago, which say nothing of today."""
+        if former in (self.uid, self._successor):
+            self._successor = named
+
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
-        # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
-        if self.uid and uid != self.uid and (now_s - self.heard_s < SUCCESSION_S or now_s == self._taken_s):
-            return STRANGER
+        if self.uid and uid != self.uid:
+            is_free = now_s - self.heard_s >= SUCCESSION_S or (uid == self._successor and uid != 0)
+            # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
+            if not is_free or now_s == self._taken_s:
+                return STRANGER
+            self._successor = 0
         self.uid, self.heard_s = uid, now_s
         is_back = False
         if incarnation != self._incarnation:

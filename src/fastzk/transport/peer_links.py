@@ -118,6 +118,11 @@ class Links:
         for connection in self._callers:
             connection.speaks_for = 0  # to be judged by these
 
+    def replace_directory(self, peer: int, former: int, named: int) -> None:
+        """The log names another data directory for a node than it did."""
+        if peer in self._inbound:
+            self._inbound[peer].replace(former, named)
+
     def send(self, peer: int, parts: Sequence[bytes]) -> bool:
         """Sends to a node; False when the message was dropped: it cannot leave now, or we do not know where that node is."""
         dialer = self._dialers.get(peer)

@@ -501,6 +501,9 @@ class Host:
     def set_addresses(self, addresses: Mapping[int, Address]) -> None:
         self._targets = [node_id for node_id in addresses if node_id != self.node_id and node_id in self.world.hosts]
 
+    def replace_directory(self, node_id: int, former: int, named: int) -> None:
+        self._inbound.get(node_id, Inbound()).replace(former, named)
+
     def set_history(self, history: int) -> None:
         self._history = history
 

@@ -97,6 +97,10 @@ class LinkedNodes:
         if self.links is not None:
             self.links.set_addresses(addresses)
 
+    def replace_directory(self, node_id: int, former: int, named: int) -> None:
+        if self.links is not None:
+            self.links.replace_directory(node_id, former, named)
+
     def set_history(self, history: int) -> None:
         if self.links is not None:
             self.links.history = history

@@ -52,6 +52,9 @@ class PeerAddresses:
         for each in former.members:
             if self._logged_members.in_force.get(each.node_id) is None:
                 self._others[each.node_id] = (each.address, now_ms + FORMER_MS)
+        for each in self._logged_members.in_force.members:
+            if (before := former.directories.get(each.node_id, 0)) != each.directory:
+                self._nodes.replace_directory(each.node_id, before, each.directory)
         self._tell()
 
     def on_message(self, sender: int, text: str, now_ms: int) -> None:

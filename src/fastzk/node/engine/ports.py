@@ -62,6 +62,9 @@ class Nodes(Protocol):
     def set_addresses(self, addresses: Mapping[int, Address]) -> None:
         """These are the nodes to talk to from now on."""
 
+    def replace_directory(self, node_id: int, former: int, named: int) -> None:
+        """The log names another data directory for one than it did; 0: none."""
+
     def set_history(self, history: int) -> None:
         """Nodes of another history than this are not to be listened to."""
 
