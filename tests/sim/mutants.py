@@ -66,7 +66,7 @@ MUTANTS = (
         "matched[self._node_id] = self._log.last_index",
     ),
     Mutant(
-        2,
+        0,
         "votes twice in an epoch",
         "elector.py",
         "is_free = self.vote is None or self.vote == vote.sender",
@@ -98,7 +98,7 @@ MUTANTS = (
         row="3, 11",
     ),
     Mutant(
-        13,
+        15,
         "compares logs by length alone",
         "elector.py",
         "is_longer = (vote.last_epoch, vote.last_index) >= (self._log.last_epoch, self._log.last_index)",
@@ -113,7 +113,7 @@ MUTANTS = (
         "if index <= self._log.committed_index:",
     ),
     Mutant(
-        10,
+        15,
         "truncates whenever it takes something",
         "follower.py",
         "if self._log.epoch_at(entries.last_index) == entries.epoch:",
@@ -121,7 +121,7 @@ MUTANTS = (
         row="8",
     ),
     Mutant(
-        17,
+        15,
         "accepts the report of a write that was truncated",
         "log.py",
         "if generation < self.generation or last_index <= self.synced_index:",
@@ -145,14 +145,14 @@ MUTANTS = (
         row="4, 14",
     ),
     Mutant(
-        51,
+        3,
         "carries a match into the next epoch",
         "follower.py",
         'be another one."""\n        self._matched_index = 0',
         'be another one."""',
     ),
     Mutant(
-        13,
+        34,
         "takes ranges without looking at what precedes them",
         "follower.py",
         "return found == epoch\n",
@@ -189,7 +189,7 @@ MUTANTS = (
         "self._truncate_after",
     ),
     Mutant(
-        18,
+        20,
         "lets a batch in before the entry that opens the epoch",
         "peer.py",
         "if self._leader is None or self._is_new_leader:",
@@ -217,7 +217,7 @@ MUTANTS = (
         "previous_index = progress.next_index - 1 if ranges else progress.match_index\n        previous_epoch",
     ),
     Mutant(
-        3,
+        5,
         "waits for what was lost on its way",
         "progress.py",
         "self._inflight.clear()\n        self.inflight_bytes = 0",
@@ -232,7 +232,7 @@ MUTANTS = (
         row="7",
     ),
     Mutant(
-        113,
+        52,
         "sends the log to a follower that needs a snapshot",
         "leader.py",
         "if refusal.index < self._log.first_index:",
@@ -256,7 +256,7 @@ MUTANTS = (
         row="13",
     ),
     Mutant(
-        12,
+        13,
         "drops its tail behind a snapshot that agrees with it",
         "range_disk.py",
         "        if self.epoch_at(snapshot.index) != snapshot.epoch:\n",
@@ -320,7 +320,7 @@ MUTANTS = (
         "groups = [membership.old_voters or membership.voters]",
     ),
     Mutant(
-        3,
+        25,
         "takes both groups for one while it is joint",
         "quorum.py",
         "groups = [group for group in (membership.voters, membership.old_voters) if group]",
@@ -341,7 +341,7 @@ MUTANTS = (
         "while False:",
     ),
     Mutant(
-        3,
+        12,
         "begins a change before the last one is committed",
         "peer.py",
         "if self.membership_index > self.committed_index:\n            raise",
@@ -362,21 +362,21 @@ MUTANTS = (
         "if False:",
     ),
     Mutant(
-        108,
+        145,
         "a removed node never asks for votes, though it may have to",
         "log.py",
         "            if index <= self.committed_index:\n                return False\n        return",
         "            return False\n        return",
     ),
     Mutant(
-        18,
+        12,
         "forgets the membership that a snapshot covers",
         "log.py",
         "            self._base = self._memberships.pop(0)\n",
         "            self._memberships.pop(0)\n",
     ),
     Mutant(
-        12,
+        23,
         "takes over when an earlier leader wanted it",
         "elector.py",
         "is_mine = message.epoch == self.epoch and message.sender == self.leader_id",
@@ -419,21 +419,21 @@ MUTANTS = (
         "",
     ),
     Mutant(
-        31,
+        15,
         "a log thread acknowledges what it is about to cut",
         "simulation.py",
         "not self.is_running(node) or node.disk.is_to_cut:",
         "not self.is_running(node):",
     ),
     Mutant(
-        3,
+        2,
         "a follower commits by itself what its disk does not have",
         "follower.py",
         "min(self._offered_index, self._matched_index, self._log.synced_index)",
         "min(self._offered_index, self._matched_index)",
     ),
     Mutant(
-        38,
+        8,
         "a follower commits an older epoch's range by itself",
         "follower.py",
         " and self._log.epoch_at(index) == epoch:\n            self._log.commit(index)",
