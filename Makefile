@@ -19,7 +19,7 @@ export FASTZK_BUILD_JOBS ?= $(shell nproc)
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help build test thorough lint run demo systems bench bench-vs bench-first profile instructions torture watch-torture failover fuzz corpus differential
+.PHONY: help build test thorough long lint run demo systems bench bench-vs bench-first profile instructions torture watch-torture failover fuzz corpus differential
 .PHONY: chaos kills room sim zoo upgrade bench-former clean
 
 help:
@@ -27,6 +27,7 @@ help:
 	@echo 'make demo       three nodes, two client protocols, the leader killed in mid-write, nothing lost'
 	@echo 'make test       every test that takes less than minutes'
 	@echo 'make thorough   more of the same tests: a day of operating, other clients, more kinds of kills and damage, more simulated seeds'
+	@echo 'make long       real nodes under each kind of mishap, and every scenario of the measurements in small'
 	@echo 'make systems    Hadoop, Kafka, BookKeeper, MetaMQ, Curator, Codis, ClickHouse, Patroni, kazoo: on three nodes, whose leader is killed'
 	@echo '                meanwhile; and the clients of Node and asyncio that take long to install'
 	@echo 'make lint       ruff, mypy --strict, cython-lint'
@@ -81,6 +82,11 @@ thorough: build
 # Not part of make test: minutes, and some 100 MB of jars the first time.
 systems: build
 	$(BIN)/python -m pytest -q -m long tests/systems tests/compat
+
+# The tests that are marked long, and have no target of their own.
+long: build
+	$(BIN)/python -m pytest -q -m long tests/unit tests/sim tests/process \
+	    $(addprefix --ignore=tests/process/test_,failover.py hostile.py upgrade.py)
 
 lint: build
 	$(BIN)/ruff check .

@@ -175,4 +175,5 @@ def test_versus_compares_all_three(tmp_path: Path, disk: Path) -> None:
     assert series(found, "fastzk") == series(found, "zookeeper")
     extra = series(found, "etcd") - series(found, "fastzk")
     assert all("linearizable" in told for told in extra)
-    assert all("tmpfs" in told for told in series(found, "fastzk") - series(found, "etcd"))
+    lacking = series(found, "fastzk") - series(found, "etcd")
+    assert all("tmpfs" in told or "p999_us" in told for told in lacking), "etcd's load tells no p99.9"
