@@ -26,6 +26,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "src"))
 
 from support import simulation as raft
+from support.endless import PROCESSOR_S_MAX, ended_after
 from support.world import shrink, world
 from support.world.draw import HARDSHIPS, Draw, only
 
@@ -57,7 +58,8 @@ def run_nodes(
     simulation = world.Simulation(seed, printer, events=events, change=change)
     digest, failure = "", ""
     try:
-        digest = simulation.run()
+        with ended_after(PROCESSOR_S_MAX * max(1.0, events / world.EVENTS)):
+            digest = simulation.run()
     except world.SimulationFailed as failed:
         failure = str(failed)
     counts = {**simulation.judge.counts, **simulation.counts}
@@ -69,7 +71,8 @@ def run_raft(seed: int, printer: Callable[[str], None] | None = None) -> Outcome
     simulation = raft.Simulation(seed, printer)
     digest, failure = "", ""
     try:
-        digest = simulation.run()
+        with ended_after():
+            digest = simulation.run()
     except raft.SimulationFailed as failed:
         failure = str(failed)
     return seed, digest, simulation.heap.count, simulation.checker.committed_index, {}, failure

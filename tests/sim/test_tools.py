@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from support.endless import ended_after
+from support.world.world import Simulation, SimulationFailed
+
 ROOT = Path(__file__).resolve().parents[2]
 END_S_MAX = 60  # far more than is needed, on a machine that does something else besides
 
@@ -23,6 +26,12 @@ def test_endless_seeds_end_with_their_time(jobs: str) -> None:
     count, *_, verdict = done.stdout.splitlines()[-1].split(",")
     assert int(count.removesuffix(" seeds")) > 0
     assert verdict == " none failed"
+
+
+def test_a_seed_that_uses_more_than_its_time_fails_and_is_named() -> None:
+    """A planted bug once kept a node from ending, and the whole zoo with it."""
+    with pytest.raises(SimulationFailed, match=r"seed 1: .*endless"), ended_after(0.1):
+        Simulation(1, events=10_000_000).run()
 
 
 def test_a_hunt_ends_with_the_seed_that_finds() -> None:

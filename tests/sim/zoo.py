@@ -76,6 +76,7 @@ def hunt(animal: Animal, seeds: range, *, is_planted: bool = True) -> int:
     """Runs seeds until one finds the animal, or something in the sound code; 0 when one does."""
     if is_planted and not animal.is_compiled:
         sys.meta_path.insert(0, Planter(animal))
+    from support.endless import ended_after
     from support.world.draw import only
     from support.world.world import Simulation, SimulationFailed
 
@@ -84,7 +85,8 @@ def hunt(animal: Animal, seeds: range, *, is_planted: bool = True) -> int:
         # Said before: a node's assert in compiled code ends this process, and has found it then.
         print(f"seed {seed}", flush=True)
         try:
-            Simulation(seed, events=animal.events, change=only(animal.hardship, seed) if animal.hardship else None).run()
+            with ended_after():
+                Simulation(seed, events=animal.events, change=only(animal.hardship, seed) if animal.hardship else None).run()
         except SimulationFailed as failed:
             print(str(failed).splitlines()[0], flush=True)
             return 0
