@@ -119,6 +119,12 @@ def test_a_place_where_no_file_can_be_is_told_before_the_load(
     assert f"--json {tmp_path / name}: {says}" in capsys.readouterr().err
 
 
+def test_an_empty_name_for_the_result_is_told_before_the_load(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        parse(["127.0.0.1", "--json", ""])
+    assert "--json: the name is empty" in capsys.readouterr().err
+
+
 def test_error_answers_have_status_1_and_are_named(capsys: pytest.CaptureFixture[str]) -> None:
     with judging(err=-102) as judge:
         assert main([host_of(judge), *BRIEF, "--op", "set"]) == 1
@@ -145,6 +151,7 @@ def test_a_file_of_tls_that_is_missing_or_wrong_is_named_in_a_line(
         assert main([host_of(judge), *BRIEF, "--tls-ca", str(path), option, str(path)]) == 2
     told = capsys.readouterr().err
     assert str(path) in told
+    assert "Errno" not in told
     assert told.count("\n") == 1
 
 

@@ -114,6 +114,8 @@ def parse(arguments: Sequence[str]) -> tuple[list[Address], Workload, str | None
 
 def check_place(path: str) -> None:
     """Raises ValueError where no file can be written, so that no load is run in vain."""
+    if not path:
+        raise ValueError("--json: the name is empty; - is the output")
     directory = os.path.dirname(path) or "."
     if os.path.isdir(path):
         raise ValueError(f"--json {path}: is a directory; name a file")
@@ -224,7 +226,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except RuntimeError as error:
         return fail(str(error), STATUS_WORTHLESS)
     except OSError as error:
-        return fail(str(error), STATUS_USAGE)
+        return fail(f"{error.filename}: {error.strerror}" if error.filename else str(error), STATUS_USAGE)
     if json_path != "-":
         print(("interrupted\n" if is_interrupted else "") + describe(result, workload))
     if json_path is not None:
