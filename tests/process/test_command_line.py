@@ -5,6 +5,7 @@ Method: the installed program, as a process, at one real node; the shell through
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 from collections.abc import Callable, Iterator
@@ -13,8 +14,10 @@ from pathlib import Path
 
 import pexpect
 import pytest
+from click.testing import CliRunner
 
 from fastzk import Client
+from fastzk.cli.program import cli
 from fastzk.data import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 from fastzk.recipes import Lock
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, process_name, wait_for
@@ -340,6 +343,23 @@ def test_the_state_of_each_node(ensemble: Ensemble) -> None:
         told, _ = waiting.communicate(timeout=2 * WAIT_S)
     assert waiting.returncode == 0, told
     assert told.count("follower") == 2
+
+
+def test_once_a_node_with_a_new_disk_is_said_to_be_well_the_leader_may_die(disk: Path) -> None:
+    """It serves a moment before it counts: who took that for the end of the repair was left without a majority."""
+    with Ensemble(3, disk) as nodes:
+        leader, (new, other) = nodes.leader(), nodes.followers()
+        new.kill9()
+        shutil.rmtree(new.data_dir)
+        new.start()
+
+        def is_well() -> bool:
+            return CliRunner().invoke(cli, ["status", new.zk_host], standalone_mode=False).return_value == 0
+
+        wait_for(is_well, WAIT_S, "status to be content")
+        leader.kill9()
+        with Client(f"{new.native_host},{other.native_host}") as client:
+            client.create("/without-the-leader")
 
 
 def test_a_command_is_ended_when_its_lock_is_lost(node: Ensemble, client: Client) -> None:

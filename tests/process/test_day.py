@@ -53,7 +53,6 @@ def test_a_day_in_the_life_of_an_ensemble(day: Day) -> None:
         *disk_lost, replace = day.steps("operating.md", "Replace a host")
         for step in disk_lost:
             day.type(*step)
-        day.type(ADMIN, ALL_SERVE)
         writer.go_on()
         assert (writer.lost(), writer.sessions_lost) == ([], 0)
 

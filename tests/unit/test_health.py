@@ -7,6 +7,7 @@ import dataclasses
 import pytest
 from node_facts import FACTS
 
+from fastzk.node.admin.four_letter_words import answer
 from fastzk.node.http.health import STILL_S_MAX, live, ready
 
 MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) + "server.4=zk4:2881:0:observer\nversion=0"
@@ -43,6 +44,17 @@ def test_a_full_disk_is_named_and_keeps_clients_only_from_a_node_that_is_alone()
     follower = dataclasses.replace(alone, mode="follower")
     assert ready(follower, 1, 0) == (200, "ready: follower of node 2; its disk is full")
     assert ready(dataclasses.replace(LOOKING, engine=LOOKING.engine | full), 1, 0) == (503, f"not ready: {FULL}")
+
+
+def test_a_voter_that_does_not_count_yet_is_not_ready_and_says_so_to_srvr() -> None:
+    """Who restarts one node after the other goes on when it is."""
+    follower = dataclasses.replace(FACTS, is_serving=True, mode="follower", engine=FACTS.engine | {"ticks": 9, "leader_id": 2})
+    rejoining = dataclasses.replace(follower, engine=follower.engine | {"rejoining": 1})
+    assert ready(rejoining, 1, 0) == (503, "not ready: it has lost data, and does not count before node 2 has brought it level")
+    assert answer(b"srvr", rejoining) == answer(b"srvr", follower) + b"Rejoining: true\n"
+    assert ready(dataclasses.replace(rejoining, mode="observer"), 1, 0) == (200, "ready: observer of node 2")
+    alone = dataclasses.replace(LOOKING, engine=LOOKING.engine | {"rejoining": 1, "heard_first": NODE_3})
+    assert ready(alone, 1, 0)[1].endswith("2 of 3 voters must be there, of which this one is none, since it has lost data")
 
 
 def test_an_ensemble_that_was_never_there_waits_for_all_its_voters() -> None:

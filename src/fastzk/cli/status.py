@@ -44,6 +44,7 @@ class Node(NamedTuple):
     latency_ms: float = 0.0
     znodes: int = 0
     fault: str = ""
+    is_rejoining: bool = False  # it serves, and does not count for a majority yet
 
 
 @click.command()
@@ -53,7 +54,7 @@ class Node(NamedTuple):
 def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) -> int:
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
-    Gives 1 when one does not serve."""
+    Gives 1 when one does not serve, or is rejoining: it has lost data, and does not count for a majority yet."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -87,7 +88,7 @@ class _NotToldYet(click.ClickException):
 
 
 def _serve(nodes: Sequence[Node]) -> bool:
-    return all(node.role in SERVING for node in nodes)
+    return all(node.role in SERVING and not node.is_rejoining for node in nodes)
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
@@ -214,6 +215,7 @@ def _parsed(text: str, answer: str) -> Node:
         int(said.get("Connections", 0)),
         float(latency),
         int(said.get("Node count", 0)),
+        is_rejoining="Rejoining" in said,
     )
 
 
@@ -231,7 +233,7 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
             continue
         # Zxids of different epochs have no distance.
         behind = str(newest - node.zxid) if newest >> 32 == node.zxid >> 32 else "epoch"
-        role = click.style(f"{node.role:10}", bold=node.role == "leader")
+        role = click.style(f"{'rejoining' if node.is_rejoining else node.role:10}", bold=node.role == "leader")
         connections = "-" if node.connections is None else node.connections
         row = f"{node.zxid:<#{zxid_width}x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
         click.echo(f"{node.node:{width}}  {role}  {row}")

@@ -145,6 +145,7 @@ OWN_COUNTERS = (
     Counter(ARENA, "is_closed", GAUGE, "", "1 while disks are full, and nothing may be added at all", "tree_closed"),
     Counter(ENGINE, "memory_limit_bytes", GAUGE, "bytes", "memory that this node may take"),
     Counter(ENGINE, "request_bytes_max", GAUGE, "bytes", "the largest request that clients may send"),
+    Counter(ENGINE, "rejoining", GAUGE, "", "1 while it does not count: it is new, or has lost data, and is not level yet"),
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
 )
 COUNTERS = (*_SHARED, *OWN_COUNTERS)

@@ -104,6 +104,7 @@ class EngineStatus:
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
             "peer_certificate_days": certificate_days,
+            "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,

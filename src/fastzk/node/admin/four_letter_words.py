@@ -85,6 +85,11 @@ class NodeFacts:
         return {first + bit for name, first in HEARD.items() for bit in range(64) if self.engine[name] >> bit & 1}
 
     @property
+    def is_rejoining(self) -> bool:
+        """Whether it follows as a voter, and could not elect anybody yet: the others must not be restarted."""
+        return self.mode == "follower" and bool(self.engine["rejoining"])
+
+    @property
     def znode_count(self) -> int:
         """As ZooKeeper counts, whose root stands in its table under two names."""
         return self.arena["znode_count"] + 1
@@ -212,7 +217,7 @@ def _statistics(facts: NodeFacts) -> str:
     )
     if facts.mode == "leader":
         text += f"Proposal sizes last/min/max: {facts.last_proposal_size}/{facts.min_proposal_size}/{facts.max_proposal_size}\n"
-    return text
+    return text + ("Rejoining: true\n" if facts.is_rejoining else "")
 
 
 def _envi(facts: NodeFacts) -> str:

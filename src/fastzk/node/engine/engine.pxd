@@ -21,6 +21,7 @@ cdef class Engine:
     cdef long long _handover_until_ms
     cdef bint _has_said_handed_over
     cdef bint _has_said_serving
+    cdef bint _has_said_sound
     cdef WorkerLinks _workers
     cdef Waiter _waiter
     cdef LinkedNodes _nodes

@@ -118,6 +118,7 @@ class Engine:
         self._handover_until_ms = 0
         self._has_said_handed_over = False
         self._has_said_serving = False
+        self._has_said_sound = True
         incarnation = int.from_bytes(os.urandom(8), "little")
         memory = memory_of(config)
         self._workers = WorkerLinks(
@@ -219,6 +220,8 @@ class Engine:
         if has_ticked:
             # Not before: a worker that sees it go on has been told how things are.
             self._on_tick()
+        if core.peer.is_sound != self._has_said_sound:  # at once: operators go on with the next node by it
+            self._publish()
         if not self._has_said_serving:
             self._say_serving()
         if self._is_leaving and not self._has_said_handed_over:
@@ -230,13 +233,17 @@ class Engine:
     def _on_tick(self) -> None:
         self._ticks += 1
         if self._ticks % limits.TEND_TICKS == 0:
-            heard, days = self._nodes.heard(), self._nodes.certificate_days
-            self._tells.publish(self._core.peer, heard, _monotonic_ms(), days, self._core.writer.lacks_room)
+            self._publish()
             self._huge_pages.tend()
             self._empty_pages.tend(self._huge_pages.ready)
             self._tell_load()
         if self._ticks % limits.PRESENT_TICKS == 0:
             check_still_there(str(self._config.data_dir))
+
+    def _publish(self) -> None:
+        heard, days = self._nodes.heard(), self._nodes.certificate_days
+        self._tells.publish(self._core.peer, heard, _monotonic_ms(), days, self._core.writer.lacks_room)
+        self._has_said_sound = self._core.peer.is_sound
 
     def _tell_load(self) -> None:
         """Tells the other nodes how many clients are here, and that no more are wanted when this one is to end."""

@@ -1,7 +1,8 @@
 """Whether a node lives, and whether it serves, with the reason in words: for probes, which read the status, and for people.
 
     live    no: its engine has stood still for STILL_S_MAX seconds; to start it anew may help
-    ready   no: clients that come now are turned away; to wait, or to mend what the reason names, helps
+    ready   no: clients that come now are turned away, or it does not count for a majority yet; to wait, or to mend what the
+            reason names, helps
 
 Rule: who starts, reads a long log or has lost its ensemble is live: whoever is started anew then only begins once more."""
 
@@ -24,7 +25,7 @@ def live(still_s: int) -> tuple[HTTPStatus, str]:
 
 def ready(facts: NodeFacts, answering: int, still_s: int) -> tuple[HTTPStatus, str]:
     """The answer for who asks whether clients are served; answering: how many workers have said something."""
-    if facts.is_serving and not facts.is_read_only:
+    if facts.is_serving and not facts.is_read_only and not facts.is_rejoining:
         if not facts.engine["disk_full"]:
             return HTTPStatus.OK, f"ready: {_role(facts)}"
         if facts.mode != "standalone":  # others' disks write for its clients, too
@@ -48,6 +49,8 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
         return f"the engine has stood still for {still_s} s"
     if not answering:
         return "no worker answers; they are started anew when they have ended"
+    if facts.is_rejoining:
+        return f"it has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
     if facts.engine["leader_id"]:
         return f"it has to catch up with node {facts.engine['leader_id']}, which leads"
     known = members(facts)
@@ -57,6 +60,10 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     voters = [each for each in known if not each.is_observer]
     missing = [each for each in voters if each.node_id not in (facts.node_id, *facts.heard)]
     needed = len(voters) // 2 + 1 if facts.zxid else len(voters)  # all of them found the ensemble
+    is_voter = facts.node_id in {each.node_id for each in voters}
+    if is_voter and facts.zxid and facts.engine["rejoining"] and len(voters) - len(missing) == needed:
+        must = f"{needed} of {len(voters)} voters must be there"
+        return f"no leader is known, and {must}, of which this one is none, since it has lost data"
     if len(voters) - len(missing) >= needed:
         return "no leader is known; an election is under way"
     names = ", ".join(f"node {each.node_id} at {each.address}" for each in missing)
