@@ -142,6 +142,34 @@ def test_a_directory_that_was_put_back_from_an_older_copy_rejoins() -> None:
     assert committed(third) == committed(leader)
 
 
+@pytest.mark.parametrize("healed_ms", [0, 12, 25, 37])
+@pytest.mark.parametrize("is_holder_restarted", [False, True])
+def test_who_holds_what_a_candidate_lacks_says_so_before_it_is_elected(healed_ms: int, is_holder_restarted: bool) -> None:
+    """One lags and one has an older copy; neither has heard the holder since its start.  When the network is whole they ask at
+    once, whoever's tick comes first, and were done before the holder said what it has."""
+    world = Divided()
+    world.lead(2)
+    lagging, third = world.nodes[1], world.nodes[3]
+    world.reach((2, 3))
+    third.leave()
+    older = copy.deepcopy(third.disk)
+    world.pass_s(5)
+    holder = world.lead(2)
+    world.write(holder, range(20))
+    last = committed(holder)
+    world.reach()
+    third.leave()
+    third.disk = older
+    lagging.leave()
+    if is_holder_restarted:  # without a leader it applies nothing then
+        holder.leave()
+    world.pass_s(5 + healed_ms / 1000)
+    world.reach((1, 2), (1, 3), (2, 3))
+    world.pass_s(5)
+    assert world.leading() == [2]
+    assert committed(lagging) == committed(third) == committed(holder) > last
+
+
 def test_the_last_copy_of_what_was_committed_is_not_cut() -> None:
     """Two of three are put back and go on; the third once cut its log for them, with one line about it."""
     world = Divided()

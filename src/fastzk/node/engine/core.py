@@ -94,7 +94,8 @@ class NodeCore:
         self.peer = peer_of(config, world, found, base, self.machine.applied_index)
         self._log_matching = LogMatching(self.peer, self.writer)
         soundness_file = SoundnessBeside(found.soundness_file, self._vouch)
-        self.rejoining = Rejoining(config.node_id, world.uid, base.membership.voters, soundness_file, found.soundness)
+        kept_index = min(self._vote.committed_index, self.log.last_index)
+        self.rejoining = Rejoining(config.node_id, world.uid, base.membership.voters, soundness_file, found.soundness, kept_index)
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)
         self._sharing = Sharing(store, world.nodes.send)
         self._fetching = Fetching(store, world.nodes.send, self.files)
@@ -329,6 +330,8 @@ class NodeCore:
             case Piece():
                 self._fetching.on_message(sender, message, self._now_ms)
             case Vote() | VoteReply() | TimeoutNow():
+                if isinstance(message, Vote) and self.rejoining.holds_more(message.last_index):
+                    self._nodes.send(sender, self._present())  # else it might win with the vote of an older copy
                 self.peer.step(message)
 
     def _hear_present(self, sender: int, present: Present) -> None:

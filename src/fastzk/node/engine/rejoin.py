@@ -40,7 +40,10 @@ logger = logging.getLogger("fastzk.engine")
 class Rejoining:
     """One node's."""
 
-    def __init__(self, node_id: int, uid: int, voters: Sequence[int], file: SoundnessFile, now: Soundness) -> None:
+    def __init__(
+        self, node_id: int, uid: int, voters: Sequence[int], file: SoundnessFile, now: Soundness, kept_index: int = 0
+    ) -> None:
+        """kept_index: the log holds it, and it was known to be committed before this start."""
         self._node_id = node_id
         self._uid = uid
         self._file = file
@@ -49,8 +52,8 @@ class Rejoining:
         # Index and epoch of the batch that holds our entry: applied, but perhaps not on our own disk yet.
         self._proof: tuple[int, int] | None = None
         self._others = KnownDirectories(node_id, uid, now.founding)
-        # The last entry that is committed and on our disk.
-        self._confirmed_index = 0
+        # The last entry that is committed and on our disk: a node that has started applies none of its log before it has a leader.
+        self._confirmed_index = self._kept_index = kept_index if now.is_sound else 0
         # Whom we lead that has come back with less than it had, and what that was.
         self._lacking: dict[int, int] = {}
         # Why this node starts anew, as soon as that is written down: the next start must find it.
@@ -74,6 +77,10 @@ class Rejoining:
             founding = {each: uid for each, uid in self.soundness.founding.items() if 0 < each < LACKS}
             uids = {**founding, **self._others.facts(self._confirmed_index, self._lacking, unheard), **more}
         return Present(client_address, address, self._uid, self.soundness.state, tuple(sorted(uids.items())))
+
+    def holds_more(self, last_index: int) -> bool:
+        """Whether present() names a committed entry that a log which ends there lacks."""
+        return last_index < self._confirmed_index
 
     def on_message(self, sender: int, present: Present, nonce: int, peer: Peer) -> None:
         """Another node tells what it is.  `nonce` is random, for the case that we have to rejoin.  Raises OSError, or StartAnew."""
@@ -116,7 +123,7 @@ class Rejoining:
 
     def _note(self, peer: Peer) -> None:
         """Remembers what is on whose disk, and sees whether this directory still speaks for its number.  Raises IdentityError."""
-        self._confirmed_index = min(peer.synced_index, peer.applied_index)
+        self._confirmed_index = max(self._kept_index, min(peer.synced_index, peer.applied_index))
         self._lacking = peer.lacking()
         if self.is_sound and peer.is_replaced and peer.membership_index <= peer.applied_index:
             uid = peer.membership.directory(self._node_id)
