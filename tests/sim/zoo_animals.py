@@ -82,6 +82,7 @@ ANIMALS = (
         "fastzk/storage/log.py",
         "removed = [s for s in reversed(log.segments) if s > segment]",
         "removed = []",
+        "deposed",
     ),
     Animal(
         10,
