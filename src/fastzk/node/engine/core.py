@@ -42,12 +42,11 @@ from fastzk.node.engine.peer_addresses import PeerAddresses
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
-from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.session_clock import SessionClock
 from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.slow_disk import SlowDisk
 from fastzk.node.engine.snapshots import Fetching, Sharing, Snapshots
-from fastzk.node.engine.startup import file_bytes, loaded, peer_of, recovered
+from fastzk.node.engine.startup import file_bytes, loaded, peer_of, recovered, rejoining_of
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.node.process.restart import StartAnew
@@ -93,9 +92,7 @@ class NodeCore:
         self._members_file = CheckedText(world.disk, directory, MEMBERS_NAME, config.node_id, world.uid)
         self.peer = peer_of(config, world, found, base, self.machine.applied_index)
         self._log_matching = LogMatching(self.peer, self.writer)
-        soundness_file = SoundnessBeside(found.soundness_file, self._vouch)
-        kept_index = min(self._vote.committed_index, self.log.last_index)
-        self.rejoining = Rejoining(config.node_id, world.uid, base.membership.voters, soundness_file, found.soundness, kept_index)
+        self.rejoining = rejoining_of(config, world, found, base, SoundnessBeside(found.soundness_file, self._vouch))
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)
         self._sharing = Sharing(store, world.nodes.send)
         self._fetching = Fetching(store, world.nodes.send, self.files)

@@ -8,7 +8,9 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import format_tree
 from fastzk.config import NodeConfig
+from fastzk.node.engine.disk_tasks import SoundnessBeside
 from fastzk.node.engine.ports import World
+from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.peer import Peer
 from fastzk.state.members import Members
@@ -64,6 +66,12 @@ def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, a
         limits=world.peer_limits,
         random=world.random,
     )
+
+
+def rejoining_of(config: NodeConfig, world: World, found: Recovered, base: Members, file: SoundnessBeside) -> Rejoining:
+    """Whether this node counts, and what it tells the others that it holds, as its disk has left it."""
+    kept_index = min(found.vote_file.committed_index, found.log.last_index)
+    return Rejoining(config.node_id, world.uid, base.membership.voters, file, found.soundness, kept_index)
 
 
 def file_bytes(world: World, directory: str) -> int:
