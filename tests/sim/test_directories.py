@@ -11,8 +11,10 @@ import pytest
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk.defs import OpCode
+from fastzk.node.engine.rejoin import Rejoining
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.founding import SoundState
+from fastzk.state.members import Members
 from support.world.draw import Draw
 from support.world.node import Envelope, Host
 from support.world.tough_host import ToughHost
@@ -119,6 +121,31 @@ def test_a_number_given_to_a_new_directory_while_the_old_node_lives() -> None:
     world.pass_s(15)
     assert failed[0].startswith("IdentityError: the number 3 was given to another data directory")
     assert world.nodes[3].ended == "replaced"
+
+
+@pytest.mark.parametrize("pause_ms", [0, 250, 500, 750])
+def test_the_directory_that_asks_to_rejoin_is_the_one_that_is_named(pause_ms: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its asking may be the first that the leader hears of it.  The one before it was named then, which it took for its own end."""
+    named: list[int] = []
+    with_rejoining = Rejoining.with_rejoining
+
+    def noting(rejoining: Rejoining, members: Members, node_id: int) -> Members | None:
+        made = with_rejoining(rejoining, members, node_id)
+        assert made is not None
+        named.append(made.directories[node_id])
+        return made
+
+    monkeypatch.setattr(Rejoining, "with_rejoining", noting)
+    world = Divided()
+    world.lead(1)
+    world.reach((1, 2))
+    world.pass_s(pause_ms / 1000)
+    new = world.nodes[NEW_THREE] = ToughHost(world, 3, dict(world.nodes[3].config.peers))
+    new.life = 1000
+    new.start()
+    world.reach((1, 2), (1, NEW_THREE), (2, NEW_THREE))
+    world.pass_s(14)
+    assert set(named) == {new.uid}
 
 
 def test_a_directory_that_was_put_back_from_an_older_copy_rejoins() -> None:
