@@ -129,8 +129,8 @@ def test_the_directory_that_asks_to_rejoin_is_the_one_that_is_named(pause_ms: in
     named: list[int] = []
     with_rejoining = Rejoining.with_rejoining
 
-    def noting(rejoining: Rejoining, members: Members, node_id: int) -> Members | None:
-        made = with_rejoining(rejoining, members, node_id)
+    def noting(rejoining: Rejoining, members: Members, node_id: int, directory: int) -> Members | None:
+        made = with_rejoining(rejoining, members, node_id, directory)
         assert made is not None
         named.append(made.directories[node_id])
         return made

@@ -22,7 +22,7 @@ def test_nobody_is_named_before_every_member_can_read_it() -> None:
     known.on_message(2, 22, SOUND, ABLE)
     known.on_message(3, 33, SOUND, {})
     assert known.named(MEMBERS, MEMBERS) == MEMBERS, "node 3 is of an earlier version, and would refuse the log"
-    assert known.rejoining(MEMBERS, 3) is None
+    assert known.rejoining(MEMBERS, 3, 33) is None
     known.on_message(3, 33, SOUND, ABLE)
     assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22, 3: 33}
 
@@ -34,9 +34,17 @@ def test_who_may_have_lost_something_is_named_by_rejoining_alone() -> None:
     known.on_message(3, 34, REJOINING, ABLE)
     named = known.named(MEMBERS, MEMBERS)
     assert named.directories == {1: 11, 2: 22}
-    let_in = known.rejoining(named, 3)
+    let_in = known.rejoining(named, 3, 34)
     assert let_in is not None
     assert let_in.directories == {1: 11, 2: 22, 3: 34}
+
+
+def test_who_asks_to_rejoin_is_named_whoever_was_heard_last() -> None:
+    known = one()
+    in_force = MEMBERS.with_directories({1: 11, 2: 22, 3: 33})
+    assert known.rejoining(in_force, 3, 34) == in_force.with_directories({3: 34})
+    known.on_message(3, 33, SOUND, ABLE)
+    assert known.rejoining(in_force, 3, 34) == in_force.with_directories({3: 34})
 
 
 def test_whoever_was_heard_before_another_rejoined_is_not_named() -> None:

@@ -95,13 +95,14 @@ class KnownDirectories:
                 names.setdefault(each.node_id, known.uid)
         return members if names == members.directories else members.with_directories(names)
 
-    def rejoining(self, members: Members, node_id: int) -> Members | None:
-        """The members once a node that rejoins speaks for its number; None where directories are not named."""
-        known = self._others.get(node_id)
+    def rejoining(self, members: Members, node_id: int, directory: int) -> Members | None:
+        """The members once the directory that asks to rejoin speaks for its number; None where directories are not named.
+
+        It need not be the one that has said last what it is: its asking may be the first that is heard of it."""
         named = self.named(members, members)
-        if known is None or not named.directories or named.get(node_id) is None:
+        if not named.directories or named.get(node_id) is None:
             return None
-        return named.with_directories({node_id: known.uid})
+        return named.with_directories({node_id: directory})
 
     def _speaks(self, node_id: int, known: _Other) -> bool:
         """Whether a directory does for its number, where the log names none: one that founds the ensemble need not know it yet."""

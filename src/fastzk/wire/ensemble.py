@@ -275,7 +275,7 @@ def _decode_seldom(head: bytes, rest: list[bytes], sender: int, directory: int, 
             _, question, index = _COMMITTED.unpack(head)
             return Committed(question, index)
         case kind if kind >= CARE_FIRST:
-            return decode_care(head, rest)
+            return decode_care(head, rest, directory)
         case kind:
             raise WireError(f"message of unknown kind {kind}")
 

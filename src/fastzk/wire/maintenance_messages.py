@@ -41,6 +41,7 @@ class Rejoin:
     """An unsound node asks the leader for an entry that proves it level."""
 
     nonce: int
+    directory: int = 0  # of the node that asks; not in the message: the link knows it
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,13 +111,13 @@ def encode_care(message: CareMessage) -> list[bytes]:
             return [encode_clock(message)]
 
 
-def decode_care(part: bytes, rest: Sequence[bytes]) -> CareMessage:
-    """The message of these parts.  Raises struct.error or ValueError."""
+def decode_care(part: bytes, rest: Sequence[bytes], directory: int = 0) -> CareMessage:
+    """The message of these parts, from the data directory of this uid.  Raises struct.error or ValueError."""
     if len(rest) != (part[0] in (PIECE, LOAD)):
         raise ValueError(f"{len(rest)} further parts")
     match part[0]:
         case 64:
-            return Rejoin(_REJOIN.unpack(part)[1])
+            return Rejoin(_REJOIN.unpack(part)[1], directory)
         case 65:
             _, index, digest, chain = _SAMPLE.unpack(part)
             return Sample(index, int.from_bytes(digest, "little"), chain)

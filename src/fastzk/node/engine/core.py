@@ -223,7 +223,6 @@ class NodeCore:
             self._nodes.send_all(self._present())
         self.worker_updates.tick()
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
-            self._nodes.send(self.peer.leader_id, self._present())  # it names the directory whose PRESENT it has heard last
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
         self._fetching.tick(self._now_ms, self.machine.applied_index)
         self._sharing.tick(self._now_ms, self.peer.behind())
@@ -317,7 +316,7 @@ class NodeCore:
             case Rejoin():
                 entry = self.rejoining.entry_for(sender, message.nonce) if self.is_leader else None
                 if entry is not None:
-                    self.leader_duties.let_rejoin(sender, entry)
+                    self.leader_duties.let_rejoin(sender, message.directory, entry)
             case Offer():
                 if sender == self.peer.leader_id:
                     self._fetching.offered(sender, self.peer.epoch, message, self.machine.applied_index, self._now_ms)

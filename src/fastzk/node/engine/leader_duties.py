@@ -100,12 +100,12 @@ class LeaderDuties:
         """Versions that know no rules could not read the names of directories."""
         return self._machine.rules > 0 or bool(members.directories)
 
-    def let_rejoin(self, node_id: int, entry: bytes) -> None:
+    def let_rejoin(self, node_id: int, directory: int, entry: bytes) -> None:
         """Logs the entry of a node that rejoins; where the log names directories, with the one that speaks for it from then on.
 
         When it cannot be done now, the node asks again."""
         known = self._peer_addresses.members
-        members = self._rejoining.with_rejoining(known, node_id) if self._may_name(known) else None
+        members = self._rejoining.with_rejoining(known, node_id, directory) if self._may_name(known) else None
         if members is None:
             self.propose(entry)
         elif not members.old_voters:

@@ -168,9 +168,9 @@ class Rejoining:
         """The leader's: members with the directories that are known to speak for them."""
         return self._others.named(members, in_force)
 
-    def with_rejoining(self, members: Members, node_id: int) -> Members | None:
+    def with_rejoining(self, members: Members, node_id: int, directory: int) -> Members | None:
         """The leader's: the members with the directory for which another node asks; None where none are named yet."""
-        return self._others.rejoining(members, node_id)
+        return self._others.rejoining(members, node_id, directory)
 
     def applied(self, rejoins: Iterable[tuple[int, int]], index: int, epoch: int) -> None:
         """Entries of this kind were applied, in the batch that ends at `index`, of that epoch."""
