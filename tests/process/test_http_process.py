@@ -171,6 +171,11 @@ def test_an_ensemble_is_told_by_each_node_and_who_is_left_alone_says_who_is_miss
         assert found.metrics(left.number)["fastzk_is_serving"] == 0
         leader.start()
         wait_for(lambda: found.get(left.number, "/health/ready")[0] == 200, SECONDS, "two nodes to serve")
+        leader.kill9()
+        shutil.rmtree(leader.data_dir)
+        leader.start()
+        told = "no vote comes from 1 of those that are heard"
+        wait_for(lambda: told in found.get(left.number, "/health/ready")[1], SECONDS, "an empty directory to be no help")
 
 
 def test_what_names_sessions_is_for_who_has_all_permissions_on_the_root(disk: Path) -> None:

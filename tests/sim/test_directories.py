@@ -148,6 +148,21 @@ def test_the_directory_that_asks_to_rejoin_is_the_one_that_is_named(pause_ms: in
     assert set(named) == {new.uid}
 
 
+def test_who_is_left_with_a_node_that_has_no_vote_says_so(caplog: pytest.LogCaptureFixture) -> None:
+    world = Divided()
+    world.lead(1)
+    new = world.nodes[NEW_THREE] = ToughHost(world, 3, dict(world.nodes[3].config.peers))
+    new.life = 1000
+    new.start()
+    world.reach((1, 2), (2, NEW_THREE))
+    world.pass_s(14)
+    world.reach((2, NEW_THREE))
+    world.pass_s(5)
+    assert world.nodes[2].core.peer.leader_id is None
+    (line,) = [line for line in caplog.messages if line.startswith("node 2 has no vote")]
+    assert "from node 3, which is new or has lost data" in line
+
+
 def test_a_directory_that_was_put_back_from_an_older_copy_rejoins() -> None:
     world = Divided()
     leader = world.lead(1)

@@ -14,6 +14,7 @@ MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) +
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
+NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or have lost data"
 
 
 @pytest.mark.parametrize(
@@ -24,6 +25,7 @@ NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
         ({}, 0, 0, "no worker answers; they are started anew when they have ended"),
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
         ({"heard_first": NODE_3 | NODE_4}, 1, 0, "no leader is known; an election is under way"),
+        ({"heard_first": NODE_2 | NODE_3, "heard_unsound": 1}, 1, 0, "no leader is known; an election is under way"),
         (
             {"heard_first": NODE_4},
             1,
@@ -50,11 +52,23 @@ def test_a_voter_that_does_not_count_yet_is_not_ready_and_says_so_to_srvr() -> N
     """Who restarts one node after the other goes on when it is."""
     follower = dataclasses.replace(FACTS, is_serving=True, mode="follower", engine=FACTS.engine | {"ticks": 9, "leader_id": 2})
     rejoining = dataclasses.replace(follower, engine=follower.engine | {"rejoining": 1})
-    assert ready(rejoining, 1, 0) == (503, "not ready: it has lost data, and does not count before node 2 has brought it level")
+    reason = "it is new or has lost data, and does not count before node 2 has brought it level"
+    assert ready(rejoining, 1, 0) == (503, f"not ready: {reason}")
     assert answer(b"srvr", rejoining) == answer(b"srvr", follower) + b"Rejoining: true\n"
     assert ready(dataclasses.replace(rejoining, mode="observer"), 1, 0) == (200, "ready: observer of node 2")
-    alone = dataclasses.replace(LOOKING, engine=LOOKING.engine | {"rejoining": 1, "heard_first": NODE_3})
-    assert ready(alone, 1, 0)[1].endswith("2 of 3 voters must be there, of which this one is none, since it has lost data")
+
+
+@pytest.mark.parametrize(
+    ("engine", "reasons"),
+    [
+        ({"rejoining": 1, "heard_first": NODE_3}, f"{NO_NODE_2}; this one has no vote, since it is new or has lost data"),
+        ({"heard_unsound": 1, "heard_first": NODE_3}, f"{NO_NODE_2}; no vote comes from 1 of those that are heard: {UNSOUND}"),
+        ({"heard_unsound": 2, "heard_first": NODE_2 | NODE_3}, f"no vote comes from 2 of those that are heard: {UNSOUND}"),
+    ],
+)
+def test_no_election_is_promised_that_needs_a_node_without_a_vote(engine: dict[str, int], reasons: str) -> None:
+    facts = dataclasses.replace(LOOKING, engine=LOOKING.engine | engine)
+    assert ready(facts, 1, 0) == (503, f"not ready: no leader is known, and 2 of 3 voters must be there: {reasons}")
 
 
 def test_an_ensemble_that_was_never_there_waits_for_all_its_voters() -> None:

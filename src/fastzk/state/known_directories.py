@@ -73,6 +73,10 @@ class KnownDirectories:
         self._others.clear()
         self.confirmed.clear()
 
+    def unsound(self) -> set[int]:
+        """Those that did not count when they were heard last."""
+        return {node_id for node_id, known in self._others.items() if known.state is not SoundState.SOUND}
+
     def facts(self, confirmed_index: int, lacking: Mapping[int, int], unheard: Mapping[int, int]) -> dict[int, int]:
         """What the others are told: of this node, and, by a leader, of those that have come back with less than they had, or are
         not heard."""

@@ -64,6 +64,7 @@ _SHARED = (
         Counter(ENGINE, name, GAUGE, "", f"the other nodes heard of, a bit for each from node {n} on", mntr=NEVER)
         for name, n in HEARD.items()
     ),
+    Counter(ENGINE, "heard_unsound", GAUGE, "", "the voters among them that do not count yet", mntr=NEVER),
     Counter(ENGINE, "searches", COUNTER, "", "times that no leader was known", "looking_count", mntr=NEVER),
     Counter(ENGINE, "elections", COUNTER, "", "leaders that this node has seen begin", mntr=NEVER),
     Counter(ENGINE, "election_ms_total", COUNTER, "ms", "time without a leader before them", mntr=NEVER),

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
@@ -75,8 +75,17 @@ class EngineStatus:
         """Another node has told how many clients it has."""
         self.loads.on_message(sender, load)
 
-    def publish(self, peer: Peer, heard: list[int], now_ms: int, certificate_days: int = 0, lacks_room: bool = False) -> None:
-        """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late."""
+    def publish(
+        self,
+        peer: Peer,
+        heard: list[int],
+        now_ms: int,
+        certificate_days: int = 0,
+        lacks_room: bool = False,
+        unsound: Iterable[int] = (),
+    ) -> None:
+        """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
+        did not count when they were."""
         self._ticks += 1
         close = set(heard) & set(peer.streaming())
         voters = set(filter(peer.membership.has_voter, close))
@@ -88,6 +97,7 @@ class EngineStatus:
             "role": self._role(peer),
             "leader_id": peer.leader_id or 0,
             "epoch": peer.epoch,
+            "heard_unsound": len([each for each in unsound if each in heard and peer.membership.has_voter(each)]),
             "searches": self._elections.searches,
             "elections": self._elections.elections,
             "election_ms_total": self._elections.elections_ms,

@@ -241,9 +241,9 @@ class Engine:
             check_still_there(str(self._config.data_dir))
 
     def _publish(self) -> None:
-        heard, days = self._nodes.heard(), self._nodes.certificate_days
-        self._tells.publish(self._core.peer, heard, _monotonic_ms(), days, self._core.writer.lacks_room)
-        self._has_said_sound = self._core.peer.is_sound
+        core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
+        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, core.rejoining.unsound())
+        self._has_said_sound = core.peer.is_sound
 
     def _tell_load(self) -> None:
         """Tells the other nodes how many clients are here, and that no more are wanted when this one is to end."""

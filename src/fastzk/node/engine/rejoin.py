@@ -157,6 +157,10 @@ class Rejoining:
         """The nodes that must be heard before a new ensemble can begin."""
         return self._formation.missing() if self._formation is not None else []
 
+    def unsound(self) -> set[int]:
+        """The other nodes that did not count when they were heard last."""
+        return self._others.unsound()
+
     def entry_for(self, node_id: int, nonce: int) -> bytes | None:
         """The leader's: the entry that another node asks for; None when one was proposed just now."""
         if self._ticks - self._proposed.get(node_id, -PROPOSE_TICKS) < PROPOSE_TICKS:

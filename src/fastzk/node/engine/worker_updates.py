@@ -208,6 +208,9 @@ class WorkerUpdates:
             if lacked:
                 holders = ", ".join(str(other) for other, index in sorted(self._peer.confirmed.items()) if index >= lacked)
                 logger.warning("entry %d is committed, and node %d does not have it; nodes that do: %s", lacked, node_id, holders)
+            for other in sorted(self._rejoining.unsound().intersection(voters)):
+                text = "node %d has no vote from node %d, which is new or has lost data, until a leader has brought that one level"
+                logger.warning(text, node_id, other)
             if not self._rejoining.is_sound:
                 logger.warning(
                     "node %d itself does not count, since it lost something: %s", node_id, self._rejoining.soundness.reason

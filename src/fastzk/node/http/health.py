@@ -50,7 +50,7 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     if not answering:
         return "no worker answers; they are started anew when they have ended"
     if facts.is_rejoining:
-        return f"it has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
+        return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
     if facts.engine["leader_id"]:
         return f"it has to catch up with node {facts.engine['leader_id']}, which leads"
     known = members(facts)
@@ -61,15 +61,20 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     missing = [each for each in voters if each.node_id not in (facts.node_id, *facts.heard)]
     needed = len(voters) // 2 + 1 if facts.zxid else len(voters)  # all of them found the ensemble
     is_voter = facts.node_id in {each.node_id for each in voters}
-    if is_voter and facts.zxid and facts.engine["rejoining"] and len(voters) - len(missing) == needed:
-        must = f"{needed} of {len(voters)} voters must be there"
-        return f"no leader is known, and {must}, of which this one is none, since it has lost data"
-    if len(voters) - len(missing) >= needed:
+    is_unsound = bool(is_voter and facts.zxid and facts.engine["rejoining"])
+    others_unsound = facts.engine["heard_unsound"] if facts.zxid else 0  # founders do not count yet, and need not
+    if len(voters) - len(missing) - is_unsound - others_unsound >= needed:
         return "no leader is known; an election is under way"
-    names = ", ".join(f"node {each.node_id} at {each.address}" for each in missing)
+    reasons = []
+    if missing:
+        reasons.append("nothing is heard of " + ", ".join(f"node {each.node_id} at {each.address}" for each in missing))
+    if is_unsound:
+        reasons.append("this one has no vote, since it is new or has lost data")
+    if others_unsound:
+        reasons.append(f"no vote comes from {others_unsound} of those that are heard: they are new or have lost data")
     more = "; who only reads is served" if facts.is_read_only else ""
     if not facts.zxid:  # who is no member yet is not answered by those that run
         own = next(each for each in known if each.node_id == facts.node_id)
         role = ":observer" if own.is_observer else ""
         more += f"; or it is to be added: `fastzk reconfig -add {own.node_id}={own.address}{role}`"
-    return f"no leader is known, and {needed} of {len(voters)} voters must be there: nothing is heard of {names}{more}"
+    return f"no leader is known, and {needed} of {len(voters)} voters must be there: {'; '.join(reasons)}{more}"
