@@ -9,6 +9,7 @@ import logging
 import pytest
 from calm import Calm, applied_index, is_serving
 
+from fastzk.node.engine.snapshots import SnapshotPace
 from support.world.draw import Draw
 from support.world.node import Host
 from support.world.world import Simulation
@@ -96,3 +97,22 @@ def test_worlds_of_large_writes_and_little_room(seed: int) -> None:
         draw.tree_bytes = (9_000, 7_000, 0)
 
     Simulation(seed, events=8_000, change=narrow).run()
+
+
+def test_room_is_not_made_for_a_snapshot_that_only_has_its_name() -> None:
+    """As one has that was just fetched, or whose directory is not synced yet: a start may need the one before, and its log."""
+
+    def often(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=20), 1000
+
+    world = Calm(often)
+    world.write(seconds=3, rate=25)
+    world.run_for(2)
+    host = world.followers()[0]
+    store = host.core.snapshots.store
+    own, named = store.list()[-1], applied_index(host) + 100
+    host.disk.open(store.path(named), create=True).close()
+    fill([host], 100 * MIB)
+    world.run_for(4)
+    assert store.list() == [own, named]
+    assert 1 < host.core.log.first_index <= own + 1

@@ -7,6 +7,8 @@
               where it was when it, or the leader, was interrupted.  Then it must begin anew: has_arrived
 
 Rule: a snapshot that cannot be written is given up, and said; the log is kept on.
+Rule: nothing is removed for a snapshot only because its name is there: that may not be on the disk yet, and what stands before a
+fetched one is still to be applied until the node has begun anew.
 Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
 Rule: what is fetched is fetched to its end, however many newer ones there are by then: else a node that fetches slower than
 snapshots are taken would never get level.  So the leader keeps it, and the log behind it, as long as the fetch moves.
@@ -102,6 +104,8 @@ class Snapshots:
         self._has_failed = False  # the last one, so that the next is not tried at once
         # The log behind the oldest snapshot kept is still to be removed.
         self._is_purge_due = True
+        # The newest that this node has begun with, or has written to its end.
+        self._newest_index = machine.applied_index
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
         self._removed: set[int] = set()
@@ -165,7 +169,7 @@ class Snapshots:
         else:
             level = logging.DEBUG if self._thrifty_bytes else logging.INFO  # on a disk that is nearly full there are very many
             logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
-            self._is_purge_due = True
+            self._is_purge_due, self._newest_index = True, self._job.meta.index
         self._job = self._run = None
         self._writer.keep_free(0)
 
@@ -174,7 +178,7 @@ class Snapshots:
         self._is_purge_due = False
         listed = self.store.list()
         self._removed.intersection_update(listed)
-        listed = [index for index in listed if index not in self._removed]
+        listed = [index for index in listed if index not in self._removed and index <= self._newest_index]
         kept = 1 if self._thrifty_bytes else self._pace.kept
         newest = listed[-kept:]
         gone = [index for index in listed if index not in newest and index not in fetched]
