@@ -158,7 +158,8 @@ class Hardships:
         host.crash("and an old copy of its directory is put back")
         self._nemesis.say("old copy", f"{host.node_id}: has an old copy of its directory")
         self._world.lossy.add(host.node_id)
-        self._world.unnoticed_us[host.node_id] = self._world.heap.now_us + NOTICED_US
+        # It may be deaf already, and nobody able to tell it.
+        self._world.unnoticed_us[host.node_id] = max(self._world.heap.now_us, self._world.parted_us) + NOTICED_US
         host.wipe()
         for path, content in files.items():
             host.disk.put(path, content)

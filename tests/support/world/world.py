@@ -103,7 +103,7 @@ class Simulation:
         # (directory, node) that does not hear it; and until when nothing passes from a node to another.
         self.deaf_to: set[tuple[int, int]] = set()
         self._blocked: dict[tuple[int, int], int] = {}
-        self._parted_us = 0
+        self.parted_us = 0
         # Wall clocks that are wrong by years, and when the last one was put right.
         self.clocks_wrong = self.clocks_right_us = 0
         # First zxid of each block, and when it was applied first.
@@ -315,7 +315,7 @@ class Simulation:
         """Nothing that one node sends reaches the other for so long, whatever else is cut and mended."""
         link = (sender, receiver)
         self._blocked[link] = max(self._blocked.get(link, 0), self.heap.now_us + time_us)
-        self._parted_us = max(self._parted_us, self._blocked[link])
+        self.parted_us = max(self.parted_us, self._blocked[link])
 
     def is_open(self, sender: int, receiver: int) -> bool:
         """Whether it does."""
@@ -455,7 +455,7 @@ class Simulation:
                 silent_us = now_us - max((at for at in client.alive_us if at < now_us - REPORT_US), default=0)
                 what = f"session {session_id:#x} of {timeout_us} us expires {silent_us} us after its client was last heard"
                 # A node that the leader does not hear may serve for half as long: the other half is left to find another one.
-                is_parted = bool(self.twins) or now_us < self._parted_us + timeout_us
+                is_parted = bool(self.twins) or now_us < self.parted_us + timeout_us
                 least_us = timeout_us // 2 - REPORT_US if is_parted else timeout_us
                 ensure(silent_us * RATE_US >= least_us * 1000, "C10", what)
                 self.count("expiry checked")
