@@ -16,11 +16,12 @@ import pytest
 from kazoo.client import KazooClient
 from tiny_node import SERVING, Native, ask, connected, create, wait_for
 
+import support.engine
 from fastzk._core.apply.blocks import make_entry
 from fastzk.node.engine.worker_links import READ, STANDALONE, TOUCH, WRITES, NodeStatus
 from fastzk.storage.shm import map_shared
 from fastzk.transport.rings import SharedRings
-from fastzk.wire.records import Exists, GetData, SetData
+from fastzk.wire.records import CloseSession, Exists, GetData, SetData
 from support.engine import ARENA_BYTES, TinyEngine
 from support.rawclient import RawClient
 
@@ -204,6 +205,20 @@ def test_sigterm_ends_a_worker_in_good_order(own_engine: TinyEngine) -> None:
         with RawClient(engine.tcp_address) as again:
             assert again.connect(10_000, client.session_id, client.password).session_id == client.session_id
             assert again.call(Exists("/kept", False)).err == 0
+
+
+def test_session_ids_do_not_come_again_when_the_clock_does(own_engine: TinyEngine, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As after it was set back, or on a machine that starts without one."""
+    monkeypatch.setattr(support.engine, "_WORKER", f"import time; time.time_ns = lambda: 1 << 60\n{support.engine._WORKER}")
+    ids = set()
+    for number in (1, 65):  # of a later life of the node, say: their sessions are counted alike
+        process = own_engine.start_worker(number)
+        with connected(own_engine) as client:
+            ids.add(client.session_id)
+            assert client.call(CloseSession()).err == 0
+        process.terminate()
+        assert process.wait(5) == 0
+    assert len(ids) == 2
 
 
 def test_sigterm_before_the_engine_has_answered(own_engine: TinyEngine) -> None:

@@ -38,16 +38,17 @@ class SimWorker:
         self._random = host.world.schedule_chance
         config = host.config
         self.arena = Arena.open(host.region)
+        incarnation = self._random.getrandbits(60)
         self.server = Server(
             self.arena,
             node_id=host.node_id,
             worker=number,
-            incarnation=self._random.getrandbits(60),
+            incarnation=incarnation,
             timeout_min_ms=config.session_timeout_ms_min,
             timeout_max_ms=config.session_timeout_ms_max,
             connections_max=CONNECTIONS_MAX,
             start_zxid=start_zxid,
-            session_seed=host.wall_ms(),
+            session_seed=incarnation >> 20,
             hash_seed=self._random.getrandbits(60),
             entry_max=host.world.draw.entry_max,
         )

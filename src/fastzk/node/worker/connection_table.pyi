@@ -47,7 +47,7 @@ class Slots:
     ) -> Self:
         """Start without connections at `start_zxid`, the one the engine welcomed this worker with.
 
-        `session_seed` is the wall clock in milliseconds: session ids count up from it.  `hash_seed` is random.
+        `session_seed` is 40 random bits: session ids count up from it.  `hash_seed` is random, too.
         `unanswered_max` limits the bytes of unanswered writes of all connections; beyond it they wait.
         `connections_per_address_max` is counted over all workers that share a `tally`; 0 is no limit.  With `local_sessions` a
         new session is known to this worker alone until its first write; without `upgrade_sessions` it may then have no ephemerals.

@@ -210,7 +210,7 @@ class Worker:
             timeout_max_ms=config.timeout_max_ms,
             connections_max=limits.CONNECTIONS_MAX,
             start_zxid=start_zxid,
-            session_seed=time.time_ns() // 1_000_000,
+            session_seed=int.from_bytes(os.urandom(5), "little"),
             hash_seed=int.from_bytes(os.urandom(8), "little"),
             frame_max=config.request_bytes_max,
             output_max=limits.OUTPUT_BYTES_MAX,
