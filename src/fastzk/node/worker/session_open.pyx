@@ -101,8 +101,8 @@ cdef class SessionOpen(Slots):
         return slot >= 0
 
     cdef uint64_t make_session_id(self) noexcept nogil:
-        """The node's id, then 40 bits of the wall clock at the start, counted up: never used before, and another worker's
-        never."""
+        """The node's id, then a count from a random place (serving.md): never that of a session that lives, nor another
+        worker's."""
         cdef uint64_t session_id
         while True:
             session_id = (<uint64_t>self.node_id << 56) | (self.next_session_id & <uint64_t>0x00ffffffffffffff)
