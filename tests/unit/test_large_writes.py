@@ -5,6 +5,7 @@ Method: one Node in one process (tests/support/serving.py) whose entries hold 10
 is told by hand what has come when its snapshot is taken."""
 
 import struct
+from itertools import pairwise
 
 import pytest
 from test_full_arena import Log
@@ -114,6 +115,39 @@ def test_who_sends_for_long_hears_that_the_server_is_there(node: Node) -> None:
         client.server.sweep_at(node.now_ms + number * 1000)
         xids = [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)]
         assert xids == [Xid.PING] * pings
+
+
+def silences(node: Node, timeout_ms: int, first_sweep_ms: int, sending_ms: int) -> list[int]:
+    """The times between all that a client hears who sends for so long, and begins just before he would have pinged."""
+    client = opened(node)
+    client.send(connect_request(timeout_ms=timeout_ms))
+    move(node)
+    server, begin_ms, times = client.server, timeout_ms // 3, [0]
+    said, is_sending = len(server.output(client.slot)), False
+    for now_ms in range(first_sweep_ms, begin_ms + sending_ms, 1000):
+        if now_ms >= begin_ms and not is_sending:
+            is_sending = True
+            client.send(struct.pack(">i", 2_500_000) + bytes(100_000))
+        server.sweep_at(node.now_ms + now_ms)
+        if len(server.output(client.slot)) > said:
+            said = len(server.output(client.slot))
+            times.append(now_ms)
+    return [later - earlier for earlier, later in pairwise(times)]
+
+
+@pytest.mark.parametrize("timeout_ms", [4000, 4600, 6000, 10_000, 18_000, 40_000])
+@pytest.mark.parametrize("first_sweep_ms", [1, 300, 600, 1000])
+def test_the_silence_before_a_large_request_counts_too(node: Node, timeout_ms: int, first_sweep_ms: int) -> None:
+    """A client gives up after two thirds of its timeout; what is left of that is for a machine that is busy."""
+    first, *later = silences(node, timeout_ms, first_sweep_ms, 2 * timeout_ms)
+    assert first <= max(timeout_ms // 2, timeout_ms // 3 + 1000)
+    assert max(later) <= timeout_ms // 2 - 1000
+
+
+@pytest.mark.parametrize("timeout_ms", [10_000, 18_000, 40_000])
+@pytest.mark.parametrize("first_sweep_ms", [1, 300, 600, 1000])
+def test_a_large_request_that_is_quick_is_told_nothing(node: Node, timeout_ms: int, first_sweep_ms: int) -> None:
+    assert silences(node, timeout_ms, first_sweep_ms, 600) == []
 
 
 def test_a_sweep_that_comes_a_moment_early_does_not_leave_him_waiting_for_the_next(node: Node) -> None:

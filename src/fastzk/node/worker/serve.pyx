@@ -39,7 +39,8 @@ cdef enum:
     # Limits, and why.
     NEW_MS_MAX = 10_000         # a connection that says nothing useful costs a descriptor
     LARGE_MIN = 64 << 10        # bytes of a request that is not whole yet, or not passed on
-    EARLY_MS = 200              # sweeps are a second apart, or a little less where the one before was late
+    SWEEP_MS = 1000             # from one sweep to the next...
+    EARLY_MS = 200              # ... or so much less, where the one before was late
     CLOSING_MS_MAX = 10_000     # a client that takes nothing of what it was sent last
 
 
@@ -73,7 +74,7 @@ cdef class Server(Requests):
                     self.abort(c, slot)
             elif c.is_local and not c.is_upgrading and now_ms - c.heard_ms > c.timeout_ms:
                 self.end(c, slot)                   # nobody else knows the session, so it expires here
-            elif c.state == CONNECTION_OPEN and buffer_live(&c.input) > LARGE_MIN:
+            elif c.state == CONNECTION_OPEN:
                 self.break_silence(c, slot)
             if now_ms - c.heard_ms > 1000:
                 connection_shrink(c, 0)
@@ -82,11 +83,13 @@ cdef class Server(Requests):
 
     cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil:
         """A client's own pings are behind its large request, and after two thirds of its timeout without a word it gives up.
-        Before that there is to be none: some clients take for a fault what they have not asked for."""
-        if c.silent_ms == 0 or c.silent_replied != c.replied:
-            c.silent_ms, c.silent_replied = self.now_ms, c.replied
-        elif self.now_ms - c.silent_ms + EARLY_MS >= c.timeout_ms // 4:
+        So it gets one in the last sweep before half is over, counted from the last, which may have been a sweep before it was seen.
+        No sooner: some clients take for a fault what they have not asked for."""
+        if c.silent_ms and c.silent_replied == c.replied:
+            if buffer_live(&c.input) <= LARGE_MIN or self.now_ms - c.silent_ms + 2 * SWEEP_MS <= c.timeout_ms // 2 + EARLY_MS:
+                return
             self.answer_now(c, slot, XID_PING, 0)
+        c.silent_ms, c.silent_replied = self.now_ms, c.replied
 
     cdef bint awaits_changes(self) noexcept nogil:
         return self.first_held >= 0 or watches_count(self.watches) != 0
