@@ -59,7 +59,7 @@ def report(run: Run) -> int:
     lost = [(node.kills, node.lost) for node in run.site.nodes]
     say(f"faults: {faults or 'none'}")
     say(
-        f"{run.crowd.answered:,} answers, {run.crowd.writes:,} writes acknowledged, {run.crowd.unknown:,} unknown; "
+        f"{run.crowd.answered:,} answers, {run.crowd.writes:,} writes acknowledged, {run.crowd.given_up:,} given up; "
         f"longest time without a write {run.gap.longest_s:.2f} s, {run.gap.longest_healed_s:.2f} s after all was healed"
     )
     say(

@@ -20,7 +20,7 @@ class Tally:
     def __init__(self) -> None:
         self.asked = 0
         self.answered = 0
-        self.unknown = 0
+        self.given_up = 0
         # Successful writes, and when the last of them was acknowledged (CLOCK_MONOTONIC, seconds).
         self.writes = 0
         self.written_s = 0.0

@@ -68,14 +68,18 @@ class Crowd:
         return sum(caller.tally.asked for caller in self.callers)
 
     @property
-    def unknown(self) -> int:
-        """Writes without an answer so far."""
-        return sum(caller.tally.unknown for caller in self.callers)
+    def given_up(self) -> int:
+        """Writes without an answer so far; a native client may not even have sent them."""
+        return sum(caller.tally.given_up for caller in self.callers)
 
     @property
     def writes(self) -> int:
         """Writes that were acknowledged so far."""
         return sum(caller.tally.writes for caller in self.callers)
+
+    def have_both_written(self, since_s: float) -> bool:
+        """Whether clients of both protocols had a write acknowledged since then."""
+        return {type(caller) for caller in self.callers if caller.tally.written_s > since_s} == {TcpCaller, NativeCaller}
 
     @property
     def written_s(self) -> float:

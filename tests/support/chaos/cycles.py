@@ -1,7 +1,8 @@
 """kill -9, again and again, as fast as the ensemble comes back: `--cycles kill=1000,leader=300,lossy=300,all=100`.
 
 Rules: load goes on all the time.  A kill comes as soon as writes were acknowledged again after the last one, and, in most cycles,
-all nodes serve; in the others a kill meets nodes that are still starting.
+all nodes serve and clients of both protocols write: a native one waits longer each time that it is dropped at once, and would miss
+most lives.  In the others a kill meets nodes that are still starting.
 
 How it works: kill takes any node, leader the leader, all every node; lossy any node, too.  lossy and all wait until something is
 between write and sync: a slow disk makes that likely.  After every kill the disk forgets what was not synced."""
@@ -48,7 +49,7 @@ def run_cycles(run: Run, counts: dict[str, int]) -> None:
             lost = sum(node.lost.writes for node in run.site.nodes)
             say(
                 f"{number} of {len(kinds)} kills; {run.crowd.answered:,} answers, {run.crowd.writes:,} writes acknowledged, "
-                f"{run.crowd.unknown:,} unknown; {lost:,} writes not synced were lost; longest gap {run.gap.longest_s:.2f} s"
+                f"{run.crowd.given_up:,} given up; {lost:,} writes not synced were lost; longest gap {run.gap.longest_s:.2f} s"
             )
 
 
@@ -67,13 +68,15 @@ def cycle(run: Run, kind: str, random: Random) -> None:
     kill_at_once(victims)
     run.site.start_all()
     run.gap.healed()
-    enough = run.crowd.writes + WRITES_BETWEEN
+    enough, started_s = run.crowd.writes + WRITES_BETWEEN, time.monotonic()
     is_patient = random.random() >= IMPATIENT_SHARE
 
     def is_back() -> bool:
         run.look()
         site._check_alive(site.nodes)
-        return run.crowd.writes >= enough and (not is_patient or all(node.mode() for node in victims))
+        if run.crowd.writes < enough:
+            return False
+        return not is_patient or (run.crowd.have_both_written(started_s) and all(node.mode() for node in victims))
 
     wait_for(is_back, BACK_S_MAX, "the ensemble to write again after a kill")
 

@@ -206,7 +206,7 @@ class NativeCaller(Caller):
         error = result.exception
         is_read = isinstance(request, records.GetData | records.Exists | records.GetChildren | records.Sync)
         if isinstance(error, errors.ConnectionLoss | errors.SessionExpiredError | errors.ConnectionClosedError):
-            self.tally.unknown += not is_read
+            self.tally.given_up += not is_read
             return
         self.tally.answered += 1
         if not is_read and error is None:

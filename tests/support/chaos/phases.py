@@ -42,7 +42,7 @@ def run_phases(run: Run, seconds: float, only: set[str]) -> None:
         names = _phase(run, table, deck, random, min(time.monotonic() + PHASE_S, ends_s))
         digest = run.quiesce()
         say(
-            f"phase {number}: {' '.join(names)}; {run.crowd.answered:,} answers, {run.crowd.unknown:,} unknown, "
+            f"phase {number}: {' '.join(names)}; {run.crowd.answered:,} answers, {run.crowd.given_up:,} given up, "
             f"longest gap {run.gap.longest_s:.2f} s, healed {run.gap.longest_healed_s:.2f} s, digest {digest[:16]}"
         )
         run.crowd.resume()

@@ -142,7 +142,7 @@ class TcpCaller(Caller):
         with contextlib.suppress(OSError):
             self._socket.close()
         self._socket = None
-        self.tally.unknown += sum(request.op not in _READS for xid, request in self._pending if xid > 0)
+        self.tally.given_up += sum(request.op not in _READS for xid, request in self._pending if xid > 0)
         self._pending.clear()
         self._is_asked_last = False
         self._tap.lost(why, time.monotonic_ns())
