@@ -145,6 +145,21 @@ def test_a_slow_link_is_no_reason_to_begin_anew(ensemble: Ensemble, size: int) -
         assert link.count == 1
 
 
+@pytest.mark.thorough
+def test_nor_is_it_for_kazoo(ensemble: Ensemble) -> None:
+    """It pings once the kernel has its request, and waits for less than a third of its timeout."""
+    timeout_s, data = 10.0, data_of(6, 500_000)
+    with Narrow(ensemble.node(1).zk, len(data) / (2 * timeout_s)) as link:
+        client = KazooClient(link.host, timeout=timeout_s)
+        client.start(SECONDS)
+        try:
+            assert client.create("/slow-kazoo", data) == "/slow-kazoo"
+            assert link.count == 1
+        finally:
+            client.stop()
+            client.close()
+
+
 def test_so_does_asyncio(ensemble: Ensemble, size: int) -> None:
     async def story() -> None:
         async with AsyncClient(ensemble.native_hosts) as client:

@@ -105,61 +105,68 @@ def test_what_is_too_large_is_refused_in_its_turn(is_agreed: bool, op: OpCode) -
     assert client.server.state(client.slot) == OPEN
 
 
-def test_who_sends_for_long_hears_that_the_server_is_there(node: Node) -> None:
-    """Its pings wait behind the request, so it would take the server for gone, and begin anew for ever.  Not before: some clients
-    take for a fault what they have not asked for."""
-    client = connected(node)
-    request = framed(struct.pack(">ii", 1, OpCode.SET_DATA) + make_set(b"/", bytes(2_500_000)))
-    for number, pings in enumerate((0, 0, 0, 0, 1, 1, 1)):  # a second each, of a timeout of ten
-        client.send(request[number * 60_000 : (number + 1) * 60_000])
-        client.server.sweep_at(node.now_ms + number * 1000)
-        xids = [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)]
-        assert xids == [Xid.PING] * pings
+class Sender:
+    """A client that has begun with a large request: its pings wait behind that."""
+
+    def __init__(self, node: Node, timeout_ms: int) -> None:
+        client = opened(node)
+        client.send(connect_request(timeout_ms=timeout_ms))
+        move(node)
+        heard(client)
+        self.server, self.slot, self._begin_ms = client.server, client.slot, node.now_ms
+        self._now_ms = 0
+        self.words_ms: list[int] = []  # when it was sent something, which the transport was told of
+        client.send(struct.pack(">i", 2_500_000))
+
+    def go_on(self, ms: int, sends_every_ms: int) -> None:
+        """So much time passes, with a sweep each second; 0: it sends nothing."""
+        for now_ms in range(self._now_ms + 10, self._now_ms + ms + 1, 10):
+            self._dirty()
+            if sends_every_ms and now_ms % sends_every_ms == 0:
+                self.server.take_bytes(self.slot, bytes(100), self._begin_ms + now_ms)
+            if now_ms % 1000 == 0:
+                self.server.sweep_at(self._begin_ms + now_ms)
+            if said := self.server.output(self.slot):
+                assert [decode_reply_header(each).xid for each in split_message(said, 1000)] == [Xid.PING]
+                assert self.slot in self._dirty()
+                self.server.output_sent(self.slot, len(said))
+                self.words_ms.append(now_ms)
+        self._now_ms += ms
+
+    def _dirty(self) -> list[int]:
+        return list(iter(self.server.take_dirty, -1))
 
 
-def silences(node: Node, timeout_ms: int, first_sweep_ms: int, sending_ms: int) -> list[int]:
-    """The times between all that a client hears who sends for so long, and begins just before he would have pinged."""
-    client = opened(node)
-    client.send(connect_request(timeout_ms=timeout_ms))
-    move(node)
-    server, begin_ms, times = client.server, timeout_ms // 3, [0]
-    said, is_sending = len(server.output(client.slot)), False
-    for now_ms in range(first_sweep_ms, begin_ms + sending_ms, 1000):
-        if now_ms >= begin_ms and not is_sending:
-            is_sending = True
-            client.send(struct.pack(">i", 2_500_000) + bytes(100_000))
-        server.sweep_at(node.now_ms + now_ms)
-        if len(server.output(client.slot)) > said:
-            said = len(server.output(client.slot))
-            times.append(now_ms)
-    return [later - earlier for earlier, later in pairwise(times)]
+@pytest.mark.parametrize("timeout_ms", [4000, 6000, 10_000, 40_000])
+def test_who_sends_for_long_hears_that_the_server_is_there(node: Node, timeout_ms: int) -> None:
+    """Else it would take the server for gone, and begin anew for ever.  It may have idled for a third of its timeout before, and
+    gives up after two; kazoo does 0.4 s before a third is over since its ping.  Not at once: some clients take for a fault what
+    they have not asked for."""
+    sender = Sender(node, timeout_ms)
+    sender.go_on(2 * timeout_ms, sends_every_ms=50)
+    silences = [later - earlier for earlier, later in pairwise([0, *sender.words_ms, 2 * timeout_ms])]
+    assert max(silences) <= timeout_ms // 6 + 50 < timeout_ms // 3 - 400
+    assert min(silences[:-1]) >= timeout_ms // 6
 
 
-@pytest.mark.parametrize("timeout_ms", [4000, 4600, 6000, 10_000, 18_000, 40_000])
-@pytest.mark.parametrize("first_sweep_ms", [1, 300, 600, 1000])
-def test_the_silence_before_a_large_request_counts_too(node: Node, timeout_ms: int, first_sweep_ms: int) -> None:
-    """A client gives up after two thirds of its timeout; what is left of that is for a machine that is busy."""
-    first, *later = silences(node, timeout_ms, first_sweep_ms, 2 * timeout_ms)
-    assert first <= max(timeout_ms // 2, timeout_ms // 3 + 1000)
-    assert max(later) <= timeout_ms // 2 - 1000
+def test_who_only_pings_behind_a_large_request_is_answered_at_once(node: Node) -> None:
+    sender = Sender(node, 9000)
+    sender.go_on(10_000, sends_every_ms=2990)
+    assert sender.words_ms == [2990, 5980, 8970]
 
 
-@pytest.mark.parametrize("timeout_ms", [10_000, 18_000, 40_000])
-@pytest.mark.parametrize("first_sweep_ms", [1, 300, 600, 1000])
-def test_a_large_request_that_is_quick_is_told_nothing(node: Node, timeout_ms: int, first_sweep_ms: int) -> None:
-    assert silences(node, timeout_ms, first_sweep_ms, 600) == []
-
-
-def test_a_sweep_that_comes_a_moment_early_does_not_leave_him_waiting_for_the_next(node: Node) -> None:
-    """With a timeout of four seconds he would give up before that."""
-    client = opened(node)
-    client.send(connect_request(timeout_ms=4000))
-    move(node)
-    heard(client)
-    client.send(framed(struct.pack(">ii", 1, OpCode.SET_DATA) + make_set(b"/", bytes(2_500_000)))[:100_000])
-    for passed_ms in (1000, 1990):
-        client.server.sweep_at(node.now_ms + passed_ms)
-    assert [decode_reply_header(each).xid for each in split_message(client.server.output(client.slot), 1000)] == [Xid.PING]
+def test_who_is_heard_no_more_is_told_nothing_more_and_was_heard_of_when_he_was_told(node: Node) -> None:
+    """The way to the server is cut, and not the way back: he would stay, and believe in his locks, while his session expires."""
+    sender = Sender(node, 6000)
+    sender.go_on(1500, sends_every_ms=50)
+    assert sender.words_ms == [1000]
+    assert sender.server.take_touched()
+    sender.go_on(1000, sends_every_ms=0)
+    assert sender.words_ms == [1000, 2000]
+    assert sender.server.take_touched()
+    sender.go_on(10_000, sends_every_ms=0)
+    assert sender.words_ms == [1000, 2000]
+    assert not sender.server.take_touched()
 
 
 def part(data: bytes) -> tuple[int, bytes]:

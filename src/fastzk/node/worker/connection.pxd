@@ -76,7 +76,7 @@ ctypedef struct connection_t:
     uint64_t answered_serial    # of the last write answered; equal to sent_serial when none is pending
     uint64_t heard_ms           # when it last said something
     uint64_t since_ms           # when it was opened; once CLOSING, when that began
-    uint64_t silent_ms          # of the first sweep since which nothing was said to it
+    uint64_t silent_ms          # since when a large request is on its way, and nothing was said
     uint64_t silent_replied     # `replied` was so many then
     uint64_t identify_serial    # of that IDENTIFY, 0 = none
     uint64_t life               # which connection of this worker it is: 1, 2, 3...

@@ -13,6 +13,7 @@ cdef class Requests(Credentials):
     # The transport's side.  now_ms is monotonic.
     cdef void take(self, int32_t slot, const char *data, size_t size, uint64_t now_ms) noexcept nogil  # bytes arrived
     cdef void on_message(self, int32_t slot, uint64_t now_ms) noexcept nogil     # the client has shown that it is there
+    cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil  # of one that has something in `input`
     cdef void sent(self, int32_t slot, size_t size) noexcept nogil         # so much of `output` has left
     # Who was stopped by too much output may go on: the transport says when, since it is another's turn after each sending.
     cdef bint may_go_on(self, const connection_t *c) noexcept nogil

@@ -26,7 +26,7 @@ from fastzk._core.codes cimport (
     OPCODE_SASL, OPCODE_SET_WATCHES, OPCODE_SET_WATCHES2, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, OPERATION_WRITE,
     STATE_CONNECTED, XID_EVENT, XID_PING, operation_kind)
 from fastzk.node.worker.connection cimport (
-    AGAIN_NONE, CONNECTION_CLOSING, CONNECTION_FREE, CONNECTION_NEW, CONNECTION_WAITING, WAITS_CHILDREN, WAITS_NOT,
+    AGAIN_NONE, CONNECTION_CLOSING, CONNECTION_FREE, CONNECTION_NEW, CONNECTION_OPEN, CONNECTION_WAITING, WAITS_CHILDREN, WAITS_NOT,
     connection_backlog, connection_is_level)
 from fastzk.node.worker.handshake cimport HANDSHAKE_SIZE_MAX
 from fastzk.node.worker.long_lists cimport long_list_begin, long_list_free, long_list_step, long_list_t
@@ -59,6 +59,8 @@ cdef enum:
     EXPECTED_ALONE = 512 << 10  # of one read: the engine does nothing else meanwhile, and a long list takes milliseconds
     EXPECTED_SHARED = 16 << 20
     BEHIND_MAX = 64             # frames looked through for a write: a read before one must not keep it waiting
+    LARGE_MIN = 64 << 10        # bytes of a request, or of all that wait, that may keep a client's pings from being answered
+    WORDS_OF_TIMEOUT = 6        # it hears something so often meanwhile: kazoo waits for less than a third
     USUAL_MAX = 0xfffff         # bytes: only writes are larger, once the ensemble takes them in parts
     PARTS_OF_ENTRY = 16         # of the largest write that goes as a whole: so little holds nobody up
     PARTS_AHEAD = 4             # unanswered: as many as keep the log's disk busy
@@ -115,6 +117,24 @@ cdef class Requests(Credentials):
             self.go_on(c, slot)
         if buffer_live(&c.input) > self.output_max:
             self.abort(c, slot)                     # it was not to be read from for long
+        elif buffer_live(&c.input):
+            self.break_silence(c, slot)
+
+    cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil:
+        """Sends a ping's reply to a client whose pings are behind a large request, which is slow to come or to be passed on.
+
+        Not at once: some clients take for a fault what they have not asked for.  Not to one that has fallen silent: he must find
+        out.  And since he takes it to mean that his session was heard of, it is."""
+        cdef size_t live = buffer_live(&c.input)
+        if c.state != CONNECTION_OPEN or live < 4 or max(live, <size_t>load_be32(buffer_begin(&c.input))) <= LARGE_MIN:
+            return
+        if c.silent_ms and c.silent_replied == c.replied:
+            if c.heard_ms <= c.silent_ms or self.now_ms < c.silent_ms + c.timeout_ms // WORDS_OF_TIMEOUT:
+                return
+            self.on_message(slot, self.now_ms)
+            self.answer_now(c, slot, XID_PING, 0)
+            self.mark_dirty(c, slot)
+        c.silent_ms, c.silent_replied = self.now_ms, c.replied
 
     cdef void on_message(self, int32_t slot, uint64_t now_ms) noexcept nogil:
         cdef connection_t *c = self.at(slot)

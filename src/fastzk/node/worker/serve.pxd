@@ -28,7 +28,6 @@ from libc.stdint cimport int32_t, uint64_t
 
 cdef class Server(Requests):
     # The transport's side; take and sent are of Requests, open, close, at and next_dirty of Slots.
-    cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil
     cdef void sweep(self, uint64_t now_ms) noexcept nogil                  # once a second: what has waited too long
     cdef bint awaits_changes(self) noexcept nogil                           # a watch, or an answer that is held
     # The engine's side; resend is of Slots.  False: the items make no sense and the worker must end.

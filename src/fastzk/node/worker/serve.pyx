@@ -15,7 +15,7 @@ from fastzk._core.tree.acl cimport acl_vector_permits, caller_t
 from fastzk.node.worker.address_limit cimport address_t
 from fastzk._core.codes cimport (
     ERR_AUTH_FAILED, ERR_OK, ERR_SESSION_EXPIRED, ERR_SESSION_MOVED, OPCODE_ATTACH_SESSION, OPCODE_CLOSE_SESSION, OPCODE_SASL,
-    OPCODE_SYNC, PASSWORD_SIZE, PERM_READ, STATE_CONNECTED, XID_PING)
+    OPCODE_SYNC, PASSWORD_SIZE, PERM_READ, STATE_CONNECTED)
 from fastzk.node.worker.connection cimport (
     connection_backlog, connection_event, connection_greet, connection_release, connection_shrink)
 from fastzk._core.tree.identities cimport IDENTITY_REFUSED, identities_add
@@ -38,9 +38,6 @@ cdef enum:
 
     # Limits, and why.
     NEW_MS_MAX = 10_000         # a connection that says nothing useful costs a descriptor
-    LARGE_MIN = 64 << 10        # bytes of a request that is not whole yet, or not passed on
-    SWEEP_MS = 1000             # from one sweep to the next...
-    EARLY_MS = 200              # ... or so much less, where the one before was late
     CLOSING_MS_MAX = 10_000     # a client that takes nothing of what it was sent last
 
 
@@ -74,22 +71,12 @@ cdef class Server(Requests):
                     self.abort(c, slot)
             elif c.is_local and not c.is_upgrading and now_ms - c.heard_ms > c.timeout_ms:
                 self.end(c, slot)                   # nobody else knows the session, so it expires here
-            elif c.state == CONNECTION_OPEN:
+            elif buffer_live(&c.input):
                 self.break_silence(c, slot)
             if now_ms - c.heard_ms > 1000:
                 connection_shrink(c, 0)
         self.prune()
         self.feed_starved()
-
-    cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil:
-        """A client's own pings are behind its large request, and after two thirds of its timeout without a word it gives up.
-        So it gets one in the last sweep before half is over, counted from the last, which may have been a sweep before it was seen.
-        No sooner: some clients take for a fault what they have not asked for."""
-        if c.silent_ms and c.silent_replied == c.replied:
-            if buffer_live(&c.input) <= LARGE_MIN or self.now_ms - c.silent_ms + 2 * SWEEP_MS <= c.timeout_ms // 2 + EARLY_MS:
-                return
-            self.answer_now(c, slot, XID_PING, 0)
-        c.silent_ms, c.silent_replied = self.now_ms, c.replied
 
     cdef bint awaits_changes(self) noexcept nogil:
         return self.first_held >= 0 or watches_count(self.watches) != 0
