@@ -19,7 +19,7 @@ from fastzk.storage.shm import HUGE_PAGE, create_shared, map_aligned, reopen_rea
 from fastzk.testing.ensemble import wait_for
 
 SIZE = 1 << 30
-CREATE, SET_DATA, CREATE_SESSION = 1, 5, -10
+CREATE, DELETE, SET_DATA, CREATE_SESSION = 1, 2, 5, -10
 SESSION_ID, EPOCH = 7 << 56, 1 << 32
 OPEN_ACL = struct.pack(">iii5si6s", 1, 31, 5, b"world", 6, b"anyone")
 ZNODES, VALUE_BYTES = 200, 250_000
@@ -42,6 +42,12 @@ class Tree:
         body = struct.pack(">i", len(path)) + path + struct.pack(">i", len(data)) + data
         body += OPEN_ACL + bytes(4) if op == CREATE else b"\xff" * 4
         self._apply(make_entry(op, body, SESSION_ID, EPOCH, self.serial))
+
+    def delete(self, number: int) -> None:
+        """Removes one."""
+        self.serial += 1
+        path = b"/z%06d" % number
+        self._apply(make_entry(DELETE, struct.pack(">i", len(path)) + path + b"\xff" * 4, SESSION_ID, EPOCH, self.serial))
 
     def _apply(self, entry: bytes) -> None:
         index = self.machine.applied_index + 1
@@ -76,6 +82,34 @@ def test_a_tree_in_use_gets_huge_pages_and_stays_as_it_is() -> None:
     finally:
         os.close(fd)
         os.close(read_only)
+
+
+@pytest.mark.parametrize("kept_every", [ZNODES, 6], ids=["nothing is left", "little is left"])
+def test_what_was_given_back_is_neither_taken_again_nor_taken_for_a_kernel_that_refuses(kept_every: int) -> None:
+    """Where there is no page at all the kernel says EINVAL, as one does that makes no huge pages."""
+    fd = create_shared("test", SIZE + HUGE_PAGE)
+    try:
+        region = map_aligned(fd, SIZE, is_writable=True)
+        tree = Tree(region)
+        for number in range(ZNODES):
+            tree.write(CREATE, number, number)
+        pages, empty = HugePages(region, tree.arena), EmptyPages(region, tree.arena)
+        for number in range(ZNODES // 3):
+            if number % kept_every:
+                tree.delete(number)
+        for _ in range(20):
+            empty.tend()
+        taken, before = os.fstat(fd).st_blocks * 512, huge_kib()
+        assert taken < tree.arena.used - PIECE // 2
+        pages.tend()
+        wait_for(lambda: not pages.is_busy, 10, "the pages to be joined")
+        assert os.fstat(fd).st_blocks * 512 < taken + PIECE // 4
+        is_huge, before = huge_kib() > before, huge_kib()
+        prepare(region, SIZE - PIECE, SIZE)
+        kernel_can = huge_kib() > before
+        assert (is_huge, pages.is_refused) == (kernel_can, not kernel_can)
+    finally:
+        os.close(fd)
 
 
 def test_memory_that_is_about_to_be_filled_gets_them_at_once() -> None:

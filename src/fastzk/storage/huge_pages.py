@@ -6,20 +6,22 @@ took a tenth of the nodes' time under a load of creates, in a virtual machine.
 The kernel does that for whoever asks (MADV_COLLAPSE, Linux 6.1), where its own automatic for shared memory is off, as it is by
 default.
 
-Rule: it is a matter of speed only.  A kernel that refuses is not asked again."""
+Rule: it is a matter of speed only.  A kernel that refuses is not asked again.
+Rule: a page of which more than half was given back (empty_pages.py) is not joined: that would take its memory again."""
 
 from __future__ import annotations
 
 import contextlib
 import logging
+import mmap
 import os
 import threading
 from collections.abc import Collection, Iterator
-from errno import EAGAIN, EBUSY, ENOMEM
+from errno import EAGAIN, EBUSY, EINVAL, ENOMEM
 from typing import TYPE_CHECKING
 
 from fastzk._core.memory.arena import Arena
-from fastzk.storage._pages import join, make_huge
+from fastzk.storage._pages import join, make_huge, resident
 from fastzk.storage.shm import HUGE_PAGE
 
 if TYPE_CHECKING:
@@ -77,8 +79,8 @@ class HugePages:
         self._seen = arena.used
         self._is_fast = False
         self.ready = 0
-        # The kernel does not do it.
-        self.is_refused = False
+        # The kernel does not do it; it has done it.
+        self.is_refused = self._has_made = False
 
     @property
     def is_busy(self) -> bool:
@@ -114,16 +116,23 @@ class HugePages:
         self._hear(error)
 
     def _hear(self, error: int) -> None:
-        """What the kernel has answered.  Short of free pages it is asked again later."""
-        if error not in (0, EAGAIN, EBUSY, ENOMEM):
+        """What the kernel has answered.  Short of free pages it is asked again later.  One that makes none says EINVAL, but so
+        does any of a place whose memory was given back just then."""
+        self._has_made |= error == 0
+        if error not in (0, EAGAIN, EBUSY, ENOMEM) and not (error == EINVAL and self._has_made):
             self.is_refused = True
-            logger.info("the kernel makes no huge pages of the arena: %s", os.strerror(error))
+            logger.info(
+                "the kernel makes no huge pages of the arena (%s): no fault, but large trees are a little slower",
+                os.strerror(error),
+            )
 
     def _join(self, part: int, begin: int, end: int) -> None:
         while end - begin >= PIECE:
-            error = join(self._region, begin, begin + PIECE)
-            if error:
-                self._hear(error)
-                return
+            for at in range(begin, begin + PIECE, HUGE_PAGE):
+                if resident(self._region[at : at + HUGE_PAGE]) * mmap.PAGESIZE >= HUGE_PAGE // 2:
+                    error = join(self._region, at, at + HUGE_PAGE)
+                    self._hear(error)
+                    if error:
+                        return
             begin += PIECE
             self._joined[part] = begin
