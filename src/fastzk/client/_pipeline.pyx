@@ -117,7 +117,7 @@ cdef class Pipeline:
         # A server that takes what all do says nothing of it, and one behind ZooKeeper's protocol (zk://), which remembers no
         # results, never does.
         may_take_more = self.request_bytes_max == FRAME_BYTES_MAX and not self.is_remembered
-        more = "; over zk:// a larger one is not learned" if may_take_more else ""
+        more = "; if it is set higher there, use the native port: over zk:// that is not told" if may_take_more else ""
         return _BadArgumentsError(
             f"a request of {size} bytes; the server takes {self.request_bytes_max} (--max-request-bytes){more}")
 
