@@ -59,14 +59,14 @@ MUTANTS = (
         row="1, 2",
     ),
     Mutant(
-        0,
+        5,
         "the leader counts its own log before its disk has it",
         "leader.py",
         "matched[self._node_id] = self._log.synced_index",
         "matched[self._node_id] = self._log.last_index",
     ),
     Mutant(
-        0,
+        2,
         "votes twice in an epoch",
         "elector.py",
         "is_free = self.vote is None or self.vote == vote.sender",
@@ -98,7 +98,7 @@ MUTANTS = (
         row="3, 11",
     ),
     Mutant(
-        15,
+        9,
         "compares logs by length alone",
         "elector.py",
         "is_longer = (vote.last_epoch, vote.last_index) >= (self._log.last_epoch, self._log.last_index)",
@@ -113,7 +113,7 @@ MUTANTS = (
         "if index <= self._log.committed_index:",
     ),
     Mutant(
-        15,
+        9,
         "truncates whenever it takes something",
         "follower.py",
         "if self._log.epoch_at(entries.last_index) == entries.epoch:",
@@ -121,7 +121,7 @@ MUTANTS = (
         row="8",
     ),
     Mutant(
-        15,
+        112,
         "accepts the report of a write that was truncated",
         "log.py",
         "if generation < self.generation or last_index <= self.synced_index:",
@@ -152,7 +152,7 @@ MUTANTS = (
         'be another one."""',
     ),
     Mutant(
-        34,
+        31,
         "takes ranges without looking at what precedes them",
         "follower.py",
         "return found == epoch\n",
@@ -210,7 +210,7 @@ MUTANTS = (
         "            self.delivered_index = first.last_index",
     ),
     Mutant(
-        11,
+        0,
         "lets a heartbeat say nothing about a hole",
         "leader.py",
         "previous_index = progress.next_index - 1\n        previous_epoch",
@@ -232,7 +232,7 @@ MUTANTS = (
         row="7",
     ),
     Mutant(
-        52,
+        113,
         "sends the log to a follower that needs a snapshot",
         "leader.py",
         "if refusal.index < self._log.first_index:",
@@ -256,7 +256,7 @@ MUTANTS = (
         row="13",
     ),
     Mutant(
-        13,
+        12,
         "drops its tail behind a snapshot that agrees with it",
         "range_disk.py",
         "        if self.epoch_at(snapshot.index) != snapshot.epoch:\n",
@@ -264,7 +264,7 @@ MUTANTS = (
         row="8",
     ),
     Mutant(
-        5,
+        4,
         "counts a node that is not sound",
         "progress.py",
         "is_news = is_sound and index > self.counted_index",
@@ -320,7 +320,7 @@ MUTANTS = (
         "groups = [membership.old_voters or membership.voters]",
     ),
     Mutant(
-        25,
+        13,
         "takes both groups for one while it is joint",
         "quorum.py",
         "groups = [group for group in (membership.voters, membership.old_voters) if group]",
@@ -334,7 +334,7 @@ MUTANTS = (
         "return self.committed_membership\n",
     ),
     Mutant(
-        34,
+        58,
         "keeps a membership that was truncated",
         "log.py",
         "while self._memberships and self._memberships[-1][0] > index:",
@@ -369,21 +369,21 @@ MUTANTS = (
         "            return False\n        return",
     ),
     Mutant(
-        12,
+        13,
         "forgets the membership that a snapshot covers",
         "log.py",
         "            self._base = self._memberships.pop(0)\n",
         "            self._memberships.pop(0)\n",
     ),
     Mutant(
-        23,
+        12,
         "takes over when an earlier leader wanted it",
         "elector.py",
         "is_mine = message.epoch == self.epoch and message.sender == self.leader_id",
         "is_mine = message.epoch <= self.epoch",
     ),
     Mutant(
-        35,
+        52,
         "never sees that a follower has its snapshot",
         "progress.py",
         "        self.is_behind = False\n        if self.is_probing:",
@@ -419,7 +419,7 @@ MUTANTS = (
         "",
     ),
     Mutant(
-        15,
+        177,
         "a log thread acknowledges what it is about to cut",
         "simulation.py",
         "not self.is_running(node) or node.disk.is_to_cut:",

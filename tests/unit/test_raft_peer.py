@@ -227,6 +227,43 @@ def test_a_candidate_that_asks_again_and_again_is_not_waited_for_longer() -> Non
     assert waited[0] == waited[1] < 100
 
 
+def ticks_until_it_asks(peer: Peer, *repeated: Message) -> int:
+    for ticks in range(100):
+        if peer.role is Role.PRE_CANDIDATE:
+            return ticks
+        for message in repeated:
+            peer.step(message)
+        peer.tick()
+    pytest.fail("it never asks")
+
+
+@pytest.mark.parametrize("is_epoch_known", [False, True])
+def test_who_refuses_a_shorter_log_asks_itself_unless_that_one_wins_soon(is_epoch_known: bool) -> None:
+    """It may be the only one that can be elected, and has waited for a leader once already."""
+    story = script("nodes 3", "elect 2", "propose 2 5 work", "stabilize")
+    shorter = Vote(2, 2, 1, 1, False)
+    refusing, following = story.peers[1], story.peers[3]
+    for peer in (refusing, following):
+        if is_epoch_known:
+            peer.step(VoteReply(2, 2, False, False))
+        peer.step(shorter)
+        assert messages(peer) == [(2, VoteReply(peer.node_id, 2, False, False, asker=0))]
+    assert 1 < ticks_until_it_asks(refusing, shorter) <= 3
+    following.step(Append(2, 2, 1, 1, (), 1, 1))
+    following.step(shorter)
+    assert ticks_until_it_asks(following) > 10
+
+
+def test_a_candidate_that_all_refuse_tries_again_as_soon_as_one_that_some_refuse() -> None:
+    """Where each of three has voted for itself, all are refused by all."""
+    peer = new_peer()
+    candidate(peer)
+    for other in (2, 3):
+        peer.step(VoteReply(other, 1, False, False))
+    assert peer.role is Role.FOLLOWER
+    assert ticks_until_it_asks(peer) <= 3
+
+
 def test_a_vote_survives_a_restart() -> None:
     disk = RangeDisk()
     disk.hard_state = (4, 2)

@@ -124,6 +124,9 @@ class Elector:
             self.vote = vote.sender
             self._rest()
             self._is_expecting = True
+        elif vote.epoch == self.epoch and self.vote is None and self.leader_id is None and self.role is Role.FOLLOWER:
+            # Refused for its log.  A quorum has no leader, and this node may be the only one that can be elected.
+            self._ask_within(self._courtesy_ticks)
         self._answer(vote, self.epoch, is_granted)
 
     def _on_pre_vote(self, vote: Vote, is_leader_alive: bool) -> None:
@@ -182,11 +185,10 @@ class Elector:
             is_expected = self.role is Role.CANDIDATE and reply.epoch == self.epoch
         if is_expected:
             self._votes[reply.sender] = reply.is_granted
+            self._count_votes()
             if not reply.is_granted and not reply.is_pre:
                 # Another one has that vote.  If they are split nobody wins, so it tries again soon, and not all at once.
-                soon = self._silent_ticks + 1 + self._random.randrange(self._courtesy_ticks)
-                self._timeout_ticks = min(self._timeout_ticks, soon)
-            self._count_votes()
+                self._ask_within(1 + self._random.randrange(self._courtesy_ticks))
         elif self._given and reply.is_granted and not reply.is_pre and reply.epoch == self.epoch and self.leader_id is None:
             # It has stopped waiting for this vote, and nobody else has won meanwhile.
             self._given[reply.sender] = True
@@ -279,6 +281,10 @@ class Elector:
         self._silent_ticks = 0
         self._is_expecting = False
         self._timeout_ticks = self._election_ticks + 1 + self._random.randrange(1 + self._election_ticks // 2)
+
+    def _ask_within(self, ticks: int) -> None:
+        """The wait for a leader ends after so many ticks at the latest."""
+        self._timeout_ticks = min(self._timeout_ticks, self._silent_ticks + ticks)
 
     def _note_membership(self) -> None:
         """The log has a new end: another membership may be in force."""
