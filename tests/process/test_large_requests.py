@@ -116,6 +116,18 @@ def test_a_client_writes_and_reads_what_the_servers_take(ensemble: Ensemble, siz
         assert states == []
 
 
+def test_the_rings_give_back_the_memory_of_a_burst(ensemble: Ensemble) -> None:
+    """Writes fill the one to the engine, and reads between them, which the engine answers, the one from it."""
+    node = ensemble.leader()
+    rings = next(fd for fd in Path(f"/proc/{node.engine_pid()}/fd").iterdir() if "fastzk-rings" in str(fd.resolve()))
+    at_rest = 2 * (len(node.pids()) - 2) * (132 << 10)  # two for each worker
+    with Client(node.native_host) as client:
+        client.set("/first", bytes(200_000))
+        for each in [ask for _ in range(2000) for ask in (client.set_async("/", bytes(100)), client.get_async("/"))]:
+            each.get()
+    wait_for(lambda: rings.stat().st_blocks * 512 <= at_rest, 10, "the rings to shrink")
+
+
 def test_what_is_read_while_it_is_written_is_of_one_write(ensemble: Ensemble, size: int) -> None:
     last = 12
     with Client(ensemble.native_hosts) as writer, Client(ensemble.native_hosts) as reader:

@@ -41,9 +41,39 @@ def test_messages_of_any_size_arrive_in_order(rings: SharedRings) -> None:
         writer.send(HEAD, body)
         if chance.random() < 0.3:
             heard += reader.receive(chance.choice([1, 1000]))
+        writer.tend()
     while writer.flush() or len(heard) < len(sent):
         heard += reader.receive(1000)
     assert heard == sent
+
+
+def kept_bytes(rings: SharedRings) -> int:
+    return os.fstat(rings.memory_fd).st_blocks * 512
+
+
+def test_the_memory_of_a_burst_is_given_back_once_it_is_over_and_all_is_taken(rings: SharedRings) -> None:
+    writer, reader = ends(rings, 1)
+    body = b"x" * 1_000_000
+    for _ in range(3):
+        writer.send(HEAD, body)
+    for _ in range(3):
+        for _ in range(3):
+            writer.tend()
+        assert reader.receive(1) == [HEAD + body]
+    writer.tend()
+    assert kept_bytes(rings) > 3_000_000, "the reader holds the last one"
+    assert reader.may_sleep()
+    writer.tend()
+    assert kept_bytes(rings) <= 128 << 10
+    for _ in range(5):
+        writer.send(HEAD, body)
+        assert reader.receive(2) == [HEAD + body]
+        writer.tend()
+        assert kept_bytes(rings) > len(body), "it goes on"
+    successor = ends(rings, 1)[0]
+    successor.tend()
+    successor.tend()
+    assert kept_bytes(rings) <= 128 << 10
 
 
 def test_a_ring_that_is_nearly_empty_has_room(rings: SharedRings) -> None:

@@ -62,6 +62,7 @@ cdef enum:
     RING_BYTES = CAPACITY + 4096    # from one ring to the next
     RECORD_BYTES_MAX = 3 << 19  # of one record: what a worker sends at once, which is 1 MiB or one request, and room
     WARM_BYTES = 64 << 10       # an empty ring that has come so far begins again where the caches know it
+    KEPT_BYTES = 128 << 10      # of memory, while a ring needs no more
 
 
 cdef class Ring:
@@ -73,6 +74,7 @@ cdef class Ring:
     cdef buffer_t parts         # a message of several records
     cdef bint is_collecting     # ... which is not complete
     cdef list left              # [head, body, bytes that have left, flags] for which there was no room
+    cdef int calls_to_shrink    # of tend(), until what lies behind KEPT_BYTES is given back; 0: it has been
 
     # The reader's.  The next message, valid until the next call; NULL when there is none.
     cdef const char *take(self, size_t *size) noexcept nogil

@@ -8,6 +8,11 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcpy
 
 
+cdef extern from "<sys/mman.h>" nogil:
+    enum:
+        MADV_REMOVE
+    int madvise(void *at, size_t size, int advice)
+
 cdef extern from "atomics.h" nogil:
     uint64_t peek64(const uint64_t *at)
     uint64_t peek64_acquire(const uint64_t *at)
@@ -35,6 +40,7 @@ cdef class Ring:
         self.reader_fd = reader_fd
         self.writer_fd = writer_fd
         self.left = []
+        self.calls_to_shrink = 2        # a writer before this one may have gone far
 
     def __dealloc__(self):
         buffer_free(&self.parts)
@@ -86,6 +92,16 @@ cdef class Ring:
         """Drops what was kept: its reader is gone."""
         self.left.clear()
 
+    def tend(self) -> None:
+        """The writer's, about once a second: gives back the memory of a burst when none has come since the last call.
+
+        A reader that has taken all looks at no record until the writer has written another one."""
+        if self.calls_to_shrink > 1:
+            self.calls_to_shrink -= 1
+        elif self.calls_to_shrink and peek64_acquire(&self.ring.taken) == self.ring.written:
+            self.calls_to_shrink = 0
+            madvise(<char *>self.ring + KEPT_BYTES, RING_BYTES - KEPT_BYTES, MADV_REMOVE)  # if refused, all stays as it is
+
     # ---- the writer
 
     cdef bint put_all(self, list message) except -1:
@@ -125,6 +141,8 @@ cdef class Ring:
         if gap:
             (<record_t *>(self.ring.data + place)).flags = RECORD_IS_GAP
             place = 0
+        if sizeof(ring_t) + place + need > KEPT_BYTES:
+            self.calls_to_shrink = 2
         record = <record_t *>(self.ring.data + place)
         record.size = <uint32_t>(head_size + size)
         record.flags = flags

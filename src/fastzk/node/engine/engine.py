@@ -239,6 +239,7 @@ class Engine:
             self._tell_load()
         if self._ticks % limits.PRESENT_TICKS == 0:
             check_still_there(str(self._config.data_dir))
+            self._workers.tend()
 
     def _publish(self) -> None:
         core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days

@@ -142,6 +142,11 @@ class WorkerLinks:
                 return False
         return True
 
+    def tend(self) -> None:
+        """Once a second: gives back the memory that a burst has left in the rings to the workers."""
+        for ring in self._to:
+            ring.tend()
+
     def give_up(self, number: int) -> None:
         """Tells a worker nothing any more: it will see that by itself, and end."""
         del self._workers[number]

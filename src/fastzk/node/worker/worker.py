@@ -353,6 +353,7 @@ class Worker:
                 self._tell_refused()
                 self._tell_strangers()
                 self._look_at_certificates()
+                self._to_engine.tend()
                 loop.second()
         self._end()
 
