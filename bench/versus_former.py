@@ -21,10 +21,13 @@ from turns import Load, Pace, let_disks_rest, over_tcp
 PAIRS = 12
 KILL_PAIRS = 100  # a gap is a few of the scheduler's slices, so that one in two differs by a quarter
 TURN_S, REST_S_MAX = 1.0, 5.0
+# From one second to the next a machine may take half as long again for one read after the other: so its turns are short and many.
+ONE_READ = Load("getData", connections=1, window=1)
+ONE_READ_PAIRS, ONE_READ_TURN_S = 90, 0.2
 # What creates comes last: it leaves a larger tree behind.
 LOADS = [
     Load("getData"),
-    Load("getData", connections=1, window=1),
+    ONE_READ,
     Load("setData"),
     Load("90/10", window=20),
     Load("setData", connections=1, window=1),
@@ -59,17 +62,18 @@ def compare(what: str, takes: Sequence[Take], pairs: int) -> None:
 
 def compare_loads(former: Path, scale: float) -> None:
     """Three nodes.  A single connection goes round them."""
-    pace = Pace.at(scale * TURN_S / Pace.seconds)
 
-    def take(ensemble: Ensemble, load: Load, pair: int) -> float:
-        let_disks_rest(REST_S_MAX * scale)
-        outcome = over_tcp(stage.leader_first(ensemble))(load, pace, pair)
+    def take(ensemble: Ensemble, load: Load, turn_s: float, pair: int) -> float:
+        if load.op != "getData":
+            let_disks_rest(REST_S_MAX * scale)
+        outcome = over_tcp(stage.leader_first(ensemble))(load, Pace.at(scale * turn_s / Pace.seconds), pair)
         return outcome.p50_us if load.window == 1 and outcome.p50_us else outcome.per_second
 
     with both(former, 3) as ensembles:
         for load in LOADS:
             what = f"one {load.op} after the other, p50, µs" if load.window == 1 else f"{load.op}, pipelined, per second"
-            compare(what, [partial(take, ensemble, load) for ensemble in ensembles], stage.scaled(PAIRS, scale))
+            pairs, turn_s = (ONE_READ_PAIRS, ONE_READ_TURN_S) if load == ONE_READ else (PAIRS, TURN_S)
+            compare(what, [partial(take, ensemble, load, turn_s) for ensemble in ensembles], stage.scaled(pairs, scale))
 
 
 def compare_failover(former: Path, scale: float) -> None:
