@@ -25,6 +25,7 @@ _SCHEME = re.compile(r"\s*([A-Za-z][A-Za-z0-9+.-]*)://")
 _NAME = re.compile(r"[A-Za-z0-9_.-]+")
 # After a chroot, which may have commas: what can only be one more address.
 _NEXT = re.compile(r"\s*([A-Za-z]+://.*|(\[[^\]]*\]|[^/:\[\]]+):[0-9]+\s*(/.*)?)", re.DOTALL)
+_NOT_IN_ZONE = re.compile(r"[^!-~]|[\[\],]")  # ipaddress takes any text behind %; these would end the address when it is read
 _PORT = re.compile(r"0*[1-9][0-9]{0,4}")
 _SEVERAL = re.compile(r"[^\s;:][\s;]+[^\s;:]")
 _LABEL_MAX = 63  # DNS
@@ -214,6 +215,10 @@ def _checked_host(host: str) -> str:
     """A host that can be one, in ASCII.  Raises AddressError."""
     host = host.strip()
     if ":" in host:
+        if host.endswith("%"):
+            raise AddressError("there is no name of an interface behind %")
+        if odd := _NOT_IN_ZONE.search(host):
+            raise AddressError(f"{odd[0]!r} cannot stand in the name of an interface, behind %")
         return host
     if not host:
         raise AddressError("there is no host")

@@ -60,6 +60,10 @@ def test_what_is_meant_is_taken(hosts: Any, addresses: list[tuple[str, int]], ch
         ("10.0.0.256:2281", "no IPv4 address"),
         ("zk1..example", "empty part"),
         ("[zk1]:2281", "no IPv6 address"),
+        ("::%]", r"'\]' cannot stand in the name of an interface"),
+        ("[fe80::1%eth 0]:2281", "' ' cannot stand in the name of an interface"),
+        ("[fe80::1%eth\n0]:2281", r"'\\n' cannot stand in the name of an interface"),
+        ("[::% ]:2281", "no name of an interface behind %"),
         ("zk1:" + "9" * 5000, "from 1 to 65535"),
         (None, r"hosts are text such as .* a pair .* or a list of these, not None"),
         (b"zk1:2181", "not b'zk1:2181'"),
@@ -75,6 +79,8 @@ def test_what_cannot_be_meant_is_named(hosts: Any, says: str) -> None:
 
 
 def test_one_address_alone() -> None:
+    with pytest.raises(AddressError, match="',' cannot stand in the name of an interface"):
+        parse_address("[fe80::1%a,b]:2181")
     assert parse_address("::1:2181") == Address("::1", 2181), "a port must be there, so it is the last part"
     for text, says in (("fd00::1", "no port"), ("zk1", "no port"), ("zk1:2181/app", "no path can stand here, and '/app' is one")):
         with pytest.raises(AddressError, match=says):
@@ -102,10 +108,11 @@ def test_members_are_kept_as_they_were_written() -> None:
     assert Members.decode(odd).encode() == odd
 
 
-@given(st.text("ab.:[]/,% 0195\u0664", max_size=12))
+@given(st.sampled_from(["", "::%", "[::%"]).flatmap(lambda head: st.text("ab.:[]/,% 0195\u0664", max_size=12).map(head.__add__)))
 def test_whatever_is_taken_can_be_written_and_read(text: str) -> None:
     try:
         address = parse_address(text, 2281)
     except AddressError:
         return
     assert parse_address(str(address)) == Address.decode(str(address)) == address
+    assert Members.decode(Members.from_peers({1: address}).encode()) == Members.from_peers({1: address})
