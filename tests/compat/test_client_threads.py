@@ -2,6 +2,7 @@
 Method: a real worker under an engine that stores nothing and can be told to keep its answers back.  Threads call in all ways at
 once; a timer's handler raises in the main thread wherever that is; what the client's own thread does is counted by the kernel."""
 
+import gc
 import signal
 import tempfile
 import threading
@@ -98,6 +99,7 @@ def test_a_signals_handler_may_raise_anywhere_in_a_call(client: Client) -> None:
         raise StruckError
 
     before = signal.signal(signal.SIGALRM, handle)
+    gc.disable()  # what the collector calls would drop the exception, and that fails a test
     try:
         for _ in range(400):
             try:
@@ -116,6 +118,7 @@ def test_a_signals_handler_may_raise_anywhere_in_a_call(client: Client) -> None:
                 except StruckError:
                     strikes += 1
     finally:
+        gc.enable()
         signal.signal(signal.SIGALRM, before)
     assert strikes > 40, "the timer has struck"
     assert versions == sorted(versions)

@@ -34,6 +34,22 @@ def test_a_seed_that_uses_more_than_its_time_fails_and_is_named() -> None:
         Simulation(1, events=10_000_000).run()
 
 
+def test_so_does_one_whose_time_is_up_where_python_drops_exceptions() -> None:
+    """In a finalizer, or a callback of the garbage collector."""
+
+    class Slow:
+        def __del__(self) -> None:
+            while True:
+                pass
+
+    def simulate() -> None:
+        Slow()
+        Simulation(1, events=200_000).run()
+
+    with pytest.raises((AssertionError, SimulationFailed), match="endless"), ended_after(0.05):
+        simulate()
+
+
 def test_a_hunt_ends_with_the_seed_that_finds() -> None:
     done = run("tests/sim/zoo.py", "--hunt", "takes handed over for synced", "--seeds", "0:12")
     assert done.returncode == 0, done.stdout + done.stderr

@@ -168,7 +168,7 @@ def main(seed: int, count: int, directory: Path) -> None:
     generator = Random(seed)
     for kind, (sample, read) in Readers(directory).kinds.items():
         for number, data in enumerate(islice(files(generator, sample), count)):
-            signal.setitimer(signal.ITIMER_PROF, FILE_S_MAX)
+            signal.setitimer(signal.ITIMER_PROF, FILE_S_MAX, FILE_S_MAX)  # again, should a finalizer drop the exception
             try:
                 read(data)
             except BaseException as error:
