@@ -46,6 +46,7 @@ PYTHON = {**BOTH, "annotation_typing": False, "infer_types": True}
 DENSE = ["-O2", "-fno-align-jumps", "-fno-align-labels", "-fno-align-loops", "-Wno-array-bounds", "-Wno-stringop-overread"]
 OF_PYTHON = ["-Wno-sign-compare", *(DENSE if MODE == "release" else [])]
 COLD_ERRORS = SOURCE / "fastzk" / "_core" / "cold_errors.h"
+COLD_START = SOURCE / "fastzk" / "_core" / "cold_start.h"
 
 
 def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
@@ -76,6 +77,7 @@ def translated(paths: list[Path], directives: dict[str, object], flags: list[str
         shared_utility_qualified_name=SHARED,
     )
     for extension in made:
+        extension.extra_compile_args += ["-include", str(COLD_START)]
         if b"static void __Pyx_AddTraceback(" in Path(extension.sources[0]).read_bytes():  # another Cython may do it otherwise
             extension.extra_compile_args += ["-include", str(COLD_ERRORS)]
     return made
