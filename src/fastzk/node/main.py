@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import functools
+import gc
 import logging
 import os
 import shlex
@@ -488,6 +489,7 @@ def main() -> int:
             write_settings(config.data_dir, settings_of(_parser(), arguments, options, zoo, config))
         except OSError as error:  # a full disk does not keep a node from trying
             logger.warning("%s: %s; `fastzk config show` does not know this start", config.data_dir, error.strerror)
+        gc.freeze()  # what is imported stays: neither a worker nor the end of this process looks for garbage in it
         return supervisor.run()
     except KeyboardInterrupt:
         return 0
