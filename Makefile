@@ -4,6 +4,8 @@
 PYTHON ?= python3
 # Processes that run tests; those of one file that starts real nodes run one after the other.
 TEST_JOBS ?= 2
+# Those of make test that start none still wait for a quarter of their time.
+QUICK_TEST_JOBS ?= 3
 # Those that start processes mostly wait for them.
 PROCESS_TEST_JOBS ?= 4
 # Where they are, some by a fixture of tests/compat: each of those processes would take seconds to read all other files.
@@ -71,7 +73,7 @@ $(BIN)/fastzk-node: pyproject.toml $(VENV)/.built
 build: $(BIN)/fastzk-node
 
 test: build
-	$(BIN)/python -m pytest -q -m 'not process and not long and not thorough' -n $(TEST_JOBS) --dist worksteal
+	$(BIN)/python -m pytest -q -m 'not process and not long and not thorough' -n $(QUICK_TEST_JOBS) --dist worksteal
 	$(BIN)/python -m pytest -q -m 'process and not long and not thorough' -n $(PROCESS_TEST_JOBS) --dist loadfile --no-loadscope-reorder \
 	    $(PROCESS_TESTS)
 

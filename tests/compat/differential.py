@@ -31,7 +31,8 @@ def main() -> int:
     if options.jobs > 1:
         return _share(options)
     try:
-        with duellists(BUILD / "nodes", options.self_check) as addresses, Duel(*addresses, SUPER, options.self_check) as duel:
+        servers = duellists(BUILD / "nodes", options.self_check, is_long=True)
+        with servers as addresses, Duel(*addresses, SUPER, options.self_check) as duel:
             return _run(duel, options)
     except maven.Unavailable as missing:
         print(f"ZooKeeper cannot be had: {missing}", file=sys.stderr)

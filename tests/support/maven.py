@@ -21,6 +21,7 @@ JARS = Path(__file__).parents[2] / "build" / "jars"
 GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath"
 FETCH_S_MAX = 500.0  # the first time, every jar and Maven's own plugin come over the network
 COMPILE_S_MAX = 120.0
+BRIEF = "-XX:TieredStopAtLevel=1"  # for a Java that runs for seconds: its second compiler would take more time than it saves
 INSTALL = "`apt-get install default-jdk-headless maven` brings it"
 
 
@@ -32,13 +33,14 @@ def classpath(pom: Path) -> str:
     """The class path of a pom's dependencies, all jars present.  Raises Unavailable when they cannot be had."""
     need("java")
     kept = JARS / f"{pom.parent.name}-{_digest([pom])}.classpath"
-    if kept.exists() and all(map(os.path.exists, kept.read_text().split(os.pathsep))):
+    if _is_whole(kept):
         return kept.read_text()
     need("mvn")
     with _alone(), tempfile.TemporaryDirectory(dir=JARS) as scratch:
-        found = Path(scratch) / "classpath"
-        _run(["mvn", "-B", "-q", "-f", str(pom), GOAL, f"-Dmdep.outputFile={found}"], FETCH_S_MAX, f"Maven on {pom}")
-        found.rename(kept)
+        if not _is_whole(kept):  # who was waited for may have fetched the same
+            found = Path(scratch) / "classpath"
+            _run(["mvn", "-B", "-q", "-f", str(pom), GOAL, f"-Dmdep.outputFile={found}"], FETCH_S_MAX, f"Maven on {pom}")
+            found.rename(kept)
     return kept.read_text()
 
 
@@ -52,7 +54,7 @@ def compiled(sources: Sequence[Path], jars: str) -> str:
             return str(classes)
         with tempfile.TemporaryDirectory(dir=JARS) as scratch:
             fresh = Path(scratch) / "classes"
-            command = ["javac", "-nowarn", "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(fresh)]
+            command = ["javac", f"-J{BRIEF}", "-nowarn", "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(fresh)]
             done = subprocess.run([*command, *map(str, sources)], capture_output=True, text=True, timeout=COMPILE_S_MAX)
             if done.returncode:
                 raise RuntimeError(f"javac refuses {[path.name for path in sources]}:\n{done.stdout}{done.stderr}")
@@ -77,6 +79,10 @@ def _alone() -> Iterator[None]:
         yield
 
 
+def _is_whole(kept: Path) -> bool:
+    return kept.exists() and all(map(os.path.exists, kept.read_text().split(os.pathsep)))
+
+
 def _digest(paths: Sequence[Path], *texts: str) -> str:
     whole = hashlib.sha256()
     for part in [*(path.read_bytes() for path in paths), *(text.encode() for text in texts)]:
@@ -86,8 +92,9 @@ def _digest(paths: Sequence[Path], *texts: str) -> str:
 
 def _run(command: Sequence[str], seconds: float, what: str) -> None:
     """Runs a command that may need the network.  Raises Unavailable with the end of what it printed."""
+    environment = {**os.environ, "MAVEN_OPTS": f"{BRIEF} {os.environ.get('MAVEN_OPTS', '')}"}
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds)
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds, env=environment)
     except subprocess.TimeoutExpired as late:
         raise Unavailable(f"{what} did not end within {seconds:g} s; is the registry reached?") from late
     if done.returncode:

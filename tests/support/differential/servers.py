@@ -18,7 +18,6 @@ POM = Path(__file__).parents[2] / "compat" / "java" / "zookeeper-3.9" / "pom.xml
 MEMORY = Path("/dev/shm")
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.decode().split(":"))
 ORACLE_OPTIONS = (
-    "-XX:TieredStopAtLevel=4",
     "-XX:+UseSerialGC",
     "-Dzookeeper.forceSync=no",
     "-Dzookeeper.enforceQuota=true",
@@ -31,13 +30,15 @@ ORACLE_OPTIONS = (
 
 
 @contextlib.contextmanager
-def duellists(directory: Path, is_self_check: bool = False) -> Iterator[tuple[Address, Address]]:
-    """Addresses of an oracle and a candidate, which live as long as the `with`.  Raises maven.Unavailable."""
+def duellists(directory: Path, is_self_check: bool = False, *, is_long: bool = False) -> Iterator[tuple[Address, Address]]:
+    """Addresses of an oracle and a candidate, which live as long as the `with`.  is_long: for minutes, in which Java's second
+    compiler pays.  Raises maven.Unavailable."""
+    options = (*ORACLE_OPTIONS, "-XX:TieredStopAtLevel=4") if is_long else ORACLE_OPTIONS
     jars = maven.classpath(POM)
     home = MEMORY if os.access(MEMORY, os.W_OK) else directory
-    with ZooKeeper(jars, home, ORACLE_OPTIONS, "reconfigEnabled=false\n") as oracle:
+    with ZooKeeper(jars, home, options, "reconfigEnabled=false\n") as oracle:
         if is_self_check:
-            with ZooKeeper(jars, home, ORACLE_OPTIONS, "reconfigEnabled=false\n") as twin:
+            with ZooKeeper(jars, home, options, "reconfigEnabled=false\n") as twin:
                 yield oracle.address, twin.address
         else:
             with candidate(home) as address:
