@@ -8,7 +8,7 @@ commit batches have reached goes to `output`; one that is ahead of them waits in
 Handling a batch moves the segments below each item's zxid out before the item."""
 
 from fastzk.node.worker.address_limit cimport address_t
-from fastzk._core.memory.layout cimport buffer_live, buffer_t
+from fastzk._core.memory.layout cimport buffer_live, buffer_t, store_be32, store_be64
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 
 
@@ -19,6 +19,7 @@ cdef enum:
     CONNECTION_OPEN = 3
     CONNECTION_CLOSING = 4      # send what is in `output`, then close; nothing more is taken
 
+    FRAME_HEAD = 20             # length, xid, zxid, err
     SENT_BYTES_MAX = 256 << 10  # at a time to one client, in whatever it is wrapped: then it is another's turn
 
     WIRE_TCP = 0
@@ -110,6 +111,19 @@ cdef inline bint connection_is_done(const connection_t *c) noexcept nogil:
     """Whether it waits for nothing any more, and has been sent all."""
     return (connection_is_level(c) and c.state != CONNECTION_WAITING and not c.is_upgrading and c.waits_for == WAITS_NOT
             and not buffer_live(&c.output) and not buffer_live(&c.held))
+
+
+cdef inline bint connection_takes_in_place(const connection_t *c) noexcept nogil:
+    """Whether an answer may be made at the end of `output`: none is held, and what is there keeps its place when it grows."""
+    return c.output.start == 0 and not buffer_live(&c.held)
+
+
+cdef inline void connection_head(char *at, int32_t xid, uint64_t zxid, int32_t err, size_t size) noexcept nogil:
+    """Writes the head of a frame whose body has this size."""
+    store_be32(at, <uint32_t>(FRAME_HEAD - 4 + size))
+    store_be32(at + 4, <uint32_t>xid)
+    store_be64(at + 8, zxid)
+    store_be32(at + 16, <uint32_t>err)
 
 
 # Appends a frame that may leave when the batches up to `zxid` are handled; `handled` says how far they are.

@@ -7,11 +7,10 @@
 from fastzk._core.codes cimport PASSWORD_SIZE, XID_EVENT, XID_MOVE
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_be32, buffer_be64, buffer_begin, buffer_clear, buffer_consume, buffer_free,
-    buffer_live, buffer_room, store_be32, store_be64)
+    buffer_live, buffer_room)
 from libc.string cimport memcpy, memset
 
 cdef enum:
-    REPLY_HEAD = 16             # xid, zxid, err
     SEGMENT_HEAD = 16
 
 
@@ -29,7 +28,7 @@ cdef inline void put(connection_t *c, uint64_t handled, int32_t xid, uint64_t zx
                      const char *body, size_t size) noexcept nogil:
     cdef uint64_t head[2]
     cdef buffer_t *out = &c.output
-    cdef size_t frame = 4 + REPLY_HEAD + size
+    cdef size_t frame = FRAME_HEAD + size
     FZ_ASSERT(size <= 0x7ffffff0)
     if zxid > handled or buffer_live(&c.held):
         out = &c.held
@@ -55,7 +54,7 @@ cdef void connection_event(connection_t *c, uint64_t zxid, const char *body, siz
 
 
 cdef void connection_send_on(connection_t *c, const char *address, uint32_t size) noexcept nogil:
-    buffer_be32(&c.output, REPLY_HEAD + 4 + size)
+    buffer_be32(&c.output, FRAME_HEAD + size)
     buffer_be32(&c.output, <uint32_t>XID_MOVE)
     buffer_be64(&c.output, 0)
     buffer_be32(&c.output, 0)
@@ -65,14 +64,11 @@ cdef void connection_send_on(connection_t *c, const char *address, uint32_t size
 
 
 cdef inline void put_frame(buffer_t *out, int32_t xid, uint64_t zxid, int32_t err, const char *body, size_t size) noexcept nogil:
-    cdef char *at = buffer_room(out, 4 + REPLY_HEAD + size)
-    out.size += 4 + REPLY_HEAD + size
-    store_be32(at, <uint32_t>(REPLY_HEAD + size))
-    store_be32(at + 4, <uint32_t>xid)
-    store_be64(at + 8, zxid)
-    store_be32(at + 16, <uint32_t>err)
+    cdef char *at = buffer_room(out, FRAME_HEAD + size)
+    out.size += FRAME_HEAD + size
+    connection_head(at, xid, zxid, err, size)
     if size:
-        memcpy(at + 4 + REPLY_HEAD, body, size)
+        memcpy(at + FRAME_HEAD, body, size)
 
 
 cdef void connection_release(connection_t *c, uint64_t zxid) noexcept nogil:

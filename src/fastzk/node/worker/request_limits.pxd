@@ -11,6 +11,8 @@ found anew when the limits have changed, or the identities.  While there is no l
 
 Rule: each worker of each node counts for itself."""
 
+from fastzk._core.memory.arena cimport arena_t
+from fastzk._core.memory.layout cimport buffer_t
 from fastzk._core.tree.acl cimport caller_t
 from fastzk.node.worker.connection cimport connection_t
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
@@ -37,8 +39,8 @@ ctypedef struct limits_t:
     limit_t *limits             # LIMITS_MAX of them, once there was one
 
 
-# Takes up the limits that a quota's text has, NULL: it is gone.  False: there are too many.
-cdef bint limits_set(limits_t *l, const char *path, uint32_t path_size, const char *text, uint32_t size) noexcept nogil
+# Takes up the limits of the quota at this path, which has changed or is gone.
+cdef void limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil
 cdef void limits_free(limits_t *l) noexcept nogil
 # The limits that a request is for.
 cdef uint64_t limits_of(limits_t *l, connection_t *c, int32_t op, const char *body, size_t size) noexcept nogil

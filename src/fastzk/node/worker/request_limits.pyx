@@ -1,8 +1,9 @@
 """Bodies of request_limits.pxd."""
 
-from fastzk._core.codes cimport OPCODE_MULTI, OPCODE_MULTI_READ
+from fastzk._core.codes cimport OPCODE_GET_DATA, OPCODE_MULTI, OPCODE_MULTI_READ
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
-from fastzk._core.memory.layout cimport FZ_ASSERT, buffer_begin, buffer_live, load_be32
+from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_begin, buffer_clear, buffer_live, load_be32
+from fastzk._core.tree.reads cimport READ_LOST, read_answer, read_t
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy, memset
@@ -15,6 +16,7 @@ cdef enum:
     MULTI_HEAD = 9              # of a multi's first operation, before its path
     PER_SECOND_MAX = 1 << 30    # more is as good as no limit
 
+cdef const char *SUPER = b"\0\0\0\1\0\0\0\5super\0\0\0\0"     # who may read whatever there is
 cdef const char *CLIENTS = b"/zookeeper/clients/"
 cdef const char *PER_SECOND = b"requestsPerSecond="
 cdef const char *UNDER_WAY = b"requestsUnderWay="
@@ -35,7 +37,26 @@ cdef int64_t value_of(const char *text, uint32_t size, const char *key, uint32_t
     return value
 
 
+cdef void limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil:
+    cdef read_t read
+    cdef uint64_t zxid = 0
+    cdef uint32_t text_size
+    cdef int err = READ_LOST
+    memset(&read, 0, sizeof(read))
+    read.op, read.is_of_znode, read.path, read.path_size = OPCODE_GET_DATA, True, path, size
+    read.who.identities, read.who.size = SUPER, 17
+    while err == READ_LOST:                         # seldom once, for it is short
+        buffer_clear(scratch)
+        err = read_answer(a, &read, scratch, &zxid)
+    if err == 0:
+        text_size = load_be32(buffer_begin(scratch))
+        limits_set(l, path, size, buffer_begin(scratch) + 4, 0 if text_size == NULL_DATA else text_size)
+    else:
+        limits_set(l, path, size, NULL, 0)
+
+
 cdef bint limits_set(limits_t *l, const char *path, uint32_t path_size, const char *text, uint32_t size) noexcept nogil:
+    """Takes up the limits that a quota's text has, NULL: it is gone.  False: there are too many."""
     cdef const char *name = path + HOME_SIZE
     cdef uint32_t name_size = path_size - HOME_SIZE - END_SIZE
     cdef bint is_client = name_size > CLIENTS_SIZE and memcmp(name, CLIENTS, CLIENTS_SIZE) == 0

@@ -32,13 +32,13 @@ cdef class Requests(Credentials):
     cdef size_t serve(self, connection_t *c, int32_t slot, const char *data, size_t size) noexcept nogil
     cdef bint request(self, connection_t *c, int32_t slot, const char *frame, size_t size, size_t behind) noexcept nogil
     cdef bint request_within(self, connection_t *c, int32_t slot, const char *frame, size_t size, size_t behind) noexcept nogil
-    cdef void heed_limits(self, const char *path, uint32_t size) noexcept nogil
     cdef bint seldom(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body, size_t size) noexcept nogil
     cdef bint hand_over(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body,
                         size_t size) noexcept nogil
     cdef bint sync(self, connection_t *c, int32_t slot, int32_t xid, const char *body, size_t size) noexcept nogil
     cdef bint read(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body, size_t size) noexcept nogil
     cdef bint refuse(self, connection_t *c, int32_t slot, int32_t op, int32_t xid) noexcept nogil
+    cdef inline void read_in_place(self, connection_t *c, int32_t slot, int32_t xid, const read_t *read) noexcept nogil
     cdef void wait_for_list(self, connection_t *c, int32_t slot) noexcept nogil
     cdef bint list_of(self, connection_t *c, int32_t slot) noexcept nogil
     cdef void note(self, connection_t *c, int32_t op, int32_t xid) noexcept nogil

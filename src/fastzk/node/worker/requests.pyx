@@ -27,11 +27,11 @@ from fastzk._core.codes cimport (
     STATE_CONNECTED, XID_EVENT, XID_PING, operation_kind)
 from fastzk.node.worker.connection cimport (
     AGAIN_NONE, CONNECTION_CLOSING, CONNECTION_FREE, CONNECTION_NEW, CONNECTION_OPEN, CONNECTION_WAITING, WAITS_CHILDREN, WAITS_NOT,
-    connection_backlog, connection_is_level)
+    FRAME_HEAD, connection_backlog, connection_head, connection_is_level, connection_takes_in_place)
 from fastzk.node.worker.handshake cimport HANDSHAKE_SIZE_MAX
 from fastzk.node.worker.long_lists cimport long_list_begin, long_list_free, long_list_step, long_list_t
 from fastzk._core.memory.layout cimport (
-    FZ_ASSERT, NULL_DATA, buffer_append, buffer_be32, buffer_begin, buffer_clear, buffer_consume, buffer_live, load_be32)
+    FZ_ASSERT, buffer_append, buffer_be32, buffer_begin, buffer_clear, buffer_consume, buffer_live, buffer_room, load_be32)
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
 from fastzk._core.apply.local_sessions cimport makes_ephemeral
 from fastzk._core.apply.parts cimport WHOLE_HEAD, parts_are_known
@@ -39,10 +39,10 @@ from fastzk._core.tree.reads cimport READ_LONG, READ_LOST, read_answer, read_dec
 from fastzk._core.tree.set_watches cimport (
     WATCH_CHILD, WATCH_DATA, WATCH_PERSISTENT, WATCH_RECURSIVE, rewatch_begin, rewatch_next, rewatch_t)
 from fastzk.node.worker.connection_table cimport BACKLOG_PAUSE, ENTRY_HEAD
-from fastzk.node.worker.request_limits cimport limits_count, limits_of, limits_permit, limits_set, limits_spend
+from fastzk.node.worker.request_limits cimport limits_count, limits_of, limits_permit, limits_spend
 from fastzk.node.worker.watches cimport WATCHES_CHILDREN, WATCHES_RECURSIVE, watches_arm, watches_check, watches_remove
 from libc.stdint cimport int32_t, uint32_t, uint64_t
-from libc.string cimport memcpy, memset
+from libc.string cimport memcpy
 
 cdef enum:
     ZXID_NONE = -1              # what the headers of replayed events and of refused operations show
@@ -69,7 +69,6 @@ cdef enum:
     PENDING_PART = 32           # of one connection, while all together have PENDING_MAX: they take some 20 ms
 
 
-cdef const char *SUPER = b"\0\0\0\1\0\0\0\5super\0\0\0\0"     # who may read whatever there is
 cdef const char *ADDED = b"\0\0\0\0"     # addWatch's reply: an ErrorResponse that says 0
 
 
@@ -310,24 +309,6 @@ cdef class Requests(Credentials):
         limits_count(&self.limits, c)
         return True
 
-    cdef void heed_limits(self, const char *path, uint32_t size) noexcept nogil:
-        """The limits of a quota have changed."""
-        cdef read_t read
-        cdef uint64_t zxid = 0
-        cdef uint32_t text_size
-        cdef int err = READ_LOST
-        memset(&read, 0, sizeof(read))
-        read.op, read.is_of_znode, read.path, read.path_size = OPCODE_GET_DATA, True, path, size
-        read.who.identities, read.who.size = SUPER, 17
-        while err == READ_LOST:                     # seldom once, for it is short
-            buffer_clear(&self.event)
-            err = read_answer(&self.arena.arena, &read, &self.event, &zxid)
-        if err == 0:
-            text_size = load_be32(buffer_begin(&self.event))
-            limits_set(&self.limits, path, size, buffer_begin(&self.event) + 4, 0 if text_size == NULL_DATA else text_size)
-        else:
-            limits_set(&self.limits, path, size, NULL, 0)
-
     # --- reads
 
     cdef bint hand_over(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body,
@@ -381,6 +362,9 @@ cdef class Requests(Credentials):
         read.who.identities = buffer_begin(&c.identities)
         read.who.size = <uint32_t>buffer_live(&c.identities)
         read.is_patient = True
+        if (op == OPCODE_GET_DATA or op == OPCODE_EXISTS) and not read.is_watching and connection_takes_in_place(c):
+            self.read_in_place(c, slot, xid, &read)
+            return True
         buffer_clear(&self.answer)
         err = read_answer(&self.arena.arena, &read, &self.answer, &zxid)
         if err <= READ_LOST:
@@ -392,6 +376,28 @@ cdef class Requests(Credentials):
         FZ_ASSERT(zxid >= self.handled_zxid)
         self.finish_read(c, slot, xid, &read, err, zxid, self.handled_zxid, buffer_begin(&self.answer), buffer_live(&self.answer))
         return True
+
+    cdef inline void read_in_place(self, connection_t *c, int32_t slot, int32_t xid, const read_t *read) noexcept nogil:
+        """The most frequent reads, whose answer is written where it leaves from."""
+        cdef uint64_t zxid = 0
+        cdef size_t begin = c.output.size
+        cdef size_t size
+        cdef int32_t err
+        buffer_room(&c.output, FRAME_HEAD)
+        c.output.size += FRAME_HEAD
+        err = read_answer(&self.arena.arena, read, &c.output, &zxid)
+        size = c.output.size - begin - FRAME_HEAD
+        if err > READ_LOST and zxid == self.handled_zxid and size <= self.output_max - REPLY_ROOM:
+            connection_head(c.output.data + begin, xid, zxid, err, size)
+            c.replied += 1
+            self.replied += 1
+            return
+        c.output.size = begin
+        if err <= READ_LOST:
+            self.hand_over(c, slot, read.op, xid, read.body, read.size)
+        else:                                       # to be held, or too large: neither writes over these bytes before it has them
+            FZ_ASSERT(zxid >= self.handled_zxid)
+            self.finish_read(c, slot, xid, read, err, zxid, self.handled_zxid, c.output.data + begin + FRAME_HEAD, size)
 
     cdef void wait_for_list(self, connection_t *c, int32_t slot) noexcept nogil:
         cdef uint64_t who[2]

@@ -26,7 +26,7 @@ from fastzk._core.tree.quota cimport quota_is_limits
 from fastzk._core.tree.reads cimport read_decode, read_t
 from fastzk._core.apply.parts cimport RESULT_OF_PART
 from fastzk.node.worker.connection_table cimport NO_CONNECTION
-from fastzk.node.worker.request_limits cimport limits_count
+from fastzk.node.worker.request_limits cimport limits_count, limits_heed
 from fastzk.node.worker.weights cimport WEIGHT_STEP
 from fastzk.node.worker.watches cimport watches_count, watches_fire
 from libc.stdint cimport int32_t, uint32_t, uint64_t
@@ -134,7 +134,7 @@ cdef class Server(Requests):
         cdef caller_t who
         cdef int32_t i
         if size > 33 and path[1] == c"z" and quota_is_limits(path, size):
-            self.heed_limits(path, size)
+            limits_heed(&self.limits, &self.arena.arena, path, size, &self.event)
         if count == 0:
             return
         buffer_clear(&self.answer)
@@ -322,7 +322,7 @@ cdef class Server(Requests):
         self.feed_starved()
 
     def take_limits(self, path: bytes) -> None:
-        self.heed_limits(path, len(path))
+        limits_heed(&self.limits, &self.arena.arena, path, len(path), &self.event)
 
     def asked(self) -> list[tuple[int, int, int, bytes]]:
         cdef const int32_t *slots = <const int32_t *>buffer_begin(&self.accused)
