@@ -4,8 +4,8 @@
 PYTHON ?= python3
 # Processes that run tests; those of one file that starts real nodes run one after the other.
 TEST_JOBS ?= 2
-# Those of make test that start none still wait for a quarter of their time.
-QUICK_TEST_JOBS ?= 3
+# Those of make test that start none still wait for a quarter of their time: one more for them, unless TEST_JOBS is given.
+QUICK_TEST_JOBS := $(if $(filter file,$(origin TEST_JOBS)),3,$(TEST_JOBS))
 # Those that start processes mostly wait for them.
 PROCESS_TEST_JOBS ?= 4
 # Where they are, some by a fixture of tests/compat: each of those processes would take seconds to read all other files.
