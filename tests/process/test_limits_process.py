@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from fastzk import Client
 from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.limits import CONNECTIONS_PER_ADDRESS_MAX
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, monitored, wait_for
@@ -125,3 +126,27 @@ def test_a_quota_of_requests_holds_at_a_worker_that_begins_later(tmp_path: Path)
         assert fastzk(tmp_path, "-s", server, "listquota", "ip:10.0.0.7").stdout.splitlines()[-1].split()[-1] == "2"
         fastzk(tmp_path, "-s", server, "delquota", "ip:10.0.0.7")
         assert "/path" in fastzk(tmp_path, "-s", server, "setquota", "alice", "-r", "3", code=2).stderr
+
+
+def test_a_limit_of_requests_without_room_is_told_of_and_heeded_once_there_is(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client("{}:{}".format(*ensemble.node(1).native)) as owner:
+        node = ensemble.node(1)
+
+        def is_limited(path: str) -> bool:
+            with RawClient(node.zk) as client:
+                client.connect(10_000)
+                return -127 in {client.call(Exists(path, False)).err for _ in range(50)}
+
+        for number in range(1, 66):
+            owner.create(f"/t{number}")
+            owner.ensure_path(f"/zookeeper/quota/t{number}")
+            owner.create(f"/zookeeper/quota/t{number}/zookeeper_limits", b"count=-1,bytes=-1=;requestsPerSecond=3")
+        told = "1 of them, such as '/zookeeper/quota/t65/zookeeper_limits'"
+        wait_for(lambda: told in node.log_path.read_text(), SECONDS, "a warning")
+        assert is_limited("/t64")
+        assert not is_limited("/t65")
+        owner.delete("/zookeeper/quota/t1/zookeeper_limits")
+        wait_for(lambda: is_limited("/t65"), SECONDS, "the room to be used")
+        assert is_limited("/t64")
+        assert not is_limited("/t1")
+        assert node.log_path.read_text().count(told) == 1

@@ -35,12 +35,14 @@ ctypedef struct limit_t:
 ctypedef struct limits_t:
     uint32_t count
     uint32_t version            # goes up with each change
+    bint is_short               # one has found no room
+    uint32_t version_of_all     # when all were taken up last
     uint64_t of_clients         # those that are
     limit_t *limits             # LIMITS_MAX of them, once there was one
 
 
-# Takes up the limits of the quota at this path, which has changed or is gone.
-cdef void limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil
+# Takes up the limits of the quota at this path, which has changed or is gone.  False: there is no room for them.
+cdef bint limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil
 cdef void limits_free(limits_t *l) noexcept nogil
 # The limits that a request is for.
 cdef uint64_t limits_of(limits_t *l, connection_t *c, int32_t op, const char *body, size_t size) noexcept nogil

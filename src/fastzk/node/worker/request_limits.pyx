@@ -37,7 +37,7 @@ cdef int64_t value_of(const char *text, uint32_t size, const char *key, uint32_t
     return value
 
 
-cdef void limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil:
+cdef bint limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, buffer_t *scratch) noexcept nogil:
     cdef read_t read
     cdef uint64_t zxid = 0
     cdef uint32_t text_size
@@ -48,11 +48,10 @@ cdef void limits_heed(limits_t *l, arena_t *a, const char *path, uint32_t size, 
     while err == READ_LOST:                         # seldom once, for it is short
         buffer_clear(scratch)
         err = read_answer(a, &read, scratch, &zxid)
-    if err == 0:
-        text_size = load_be32(buffer_begin(scratch))
-        limits_set(l, path, size, buffer_begin(scratch) + 4, 0 if text_size == NULL_DATA else text_size)
-    else:
-        limits_set(l, path, size, NULL, 0)
+    if err != 0:
+        return limits_set(l, path, size, NULL, 0)
+    text_size = load_be32(buffer_begin(scratch))
+    return limits_set(l, path, size, buffer_begin(scratch) + 4, 0 if text_size == NULL_DATA else text_size)
 
 
 cdef bint limits_set(limits_t *l, const char *path, uint32_t path_size, const char *text, uint32_t size) noexcept nogil:
@@ -87,6 +86,7 @@ cdef bint limits_set(limits_t *l, const char *path, uint32_t path_size, const ch
     if per_second < 0 and under_way < 0:
         return True
     if place < 0:
+        l.is_short = True
         return False
     limit = &l.limits[place]
     memset(limit, 0, sizeof(limit_t))

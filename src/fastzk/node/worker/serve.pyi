@@ -47,8 +47,16 @@ class Server(Requests):
     def commit_items(self, items: bytes, zxid: int, now_ms: int) -> bool:
         """Handle a commit batch.  False: it makes no sense, and the worker must end."""
 
-    def take_limits(self, path: bytes) -> None:
-        """Take up the limits of requests that stand in this znode of a quota; of later changes the commit batches tell."""
+    def take_limits(self, path: bytes) -> bool:
+        """Take up the limits of requests that stand in this znode of a quota; of later changes the commit batches tell.  False:
+        there is no room for them."""
+
+    def take_all_limits(self, paths: Iterable[bytes]) -> list[bytes]:
+        """The same for all such znodes; gives those without room.  What was heeded before keeps its room."""
+
+    @property
+    def wants_all_limits(self) -> bool:
+        """Some have found no room, and quotas have changed since all were taken up."""
 
     def add_entropy(self, data: bytes) -> None:
         """Add random bytes: a new session takes 24 of them, a reconnecting one 8."""

@@ -321,8 +321,18 @@ cdef class Server(Requests):
         buffer_append(&self.entropy, <const char *>data, len(data))
         self.feed_starved()
 
-    def take_limits(self, path: bytes) -> None:
-        limits_heed(&self.limits, &self.arena.arena, path, len(path), &self.event)
+    def take_limits(self, path: bytes) -> bool:
+        return limits_heed(&self.limits, &self.arena.arena, path, len(path), &self.event)
+
+    def take_all_limits(self, paths) -> list[bytes]:
+        self.limits.is_short = False
+        left_out = [path for path in paths if not self.take_limits(path)]
+        self.limits.version_of_all = self.limits.version
+        return left_out
+
+    @property
+    def wants_all_limits(self) -> bool:
+        return self.limits.is_short and self.limits.version != self.limits.version_of_all
 
     def asked(self) -> list[tuple[int, int, int, bytes]]:
         cdef const int32_t *slots = <const int32_t *>buffer_begin(&self.accused)

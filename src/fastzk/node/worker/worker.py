@@ -231,8 +231,7 @@ class Worker:
         self._server.set_demanded_schemes(config.demanded_schemes)
         self._server.is_serving = False
         self._server.add_entropy(os.urandom(ENTROPY_BYTES))
-        for path in _limits_there(self._arena):
-            self._server.take_limits(path)
+        self._take_limits()
         self._link = EngineLink(
             self._server,
             self._to_engine,
@@ -350,6 +349,8 @@ class Worker:
                 second_ms = _monotonic_ms() + 1000
                 self._count_local_sessions()
                 self._check_lag()
+                if self._server.wants_all_limits:
+                    self._take_limits()
                 self._tell_refused()
                 self._tell_strangers()
                 self._look_at_certificates()
@@ -420,6 +421,18 @@ class Worker:
         """For mntr.  Where there are none, nobody looks through the connections for them."""
         if self._config.has_local_sessions or self._server.is_read_only:
             self._stats.count(self._config.stats_slot, "local_sessions", local_sessions(self._server))
+
+    def _take_limits(self) -> None:
+        """Takes up the limits of requests of all quotas, and logs when there are too many: who set them was told nothing."""
+        left_out = self._server.take_all_limits(_limits_there(self._arena))
+        if left_out:
+            logger.warning(
+                "worker %d has no room for all limits of requests, and does not heed %d of them, such as %r: "
+                "remove some (fastzk delquota), or have one for a parent in the place of many",
+                self._config.worker,
+                len(left_out),
+                left_out[0].decode(errors="replace"),
+            )
 
     def _tell_refused(self) -> None:
         """Logs that there was no room for connections, once in REFUSED_MS: their clients are told nothing."""
