@@ -147,12 +147,12 @@ def test_what_is_read_while_it_is_written_is_of_one_write(ensemble: Ensemble, si
 
 def test_a_slow_link_is_no_reason_to_begin_anew(ensemble: Ensemble, size: int) -> None:
     """For longer than a server may be silent the client sends, and then receives, one frame."""
-    timeout_s = 4.0
+    timeout_s, data = 4.0, data_of(5, size)  # first: while it is made, neither the client's thread runs nor the link's
     with Narrow(ensemble.node(1).native, size / timeout_s) as link, Client(link.host, timeout=timeout_s) as client:
         states: list[ClientState] = []
         client.add_listener(states.append)
-        client.create("/slow", data_of(5, size))
-        assert client.get("/slow")[0] == data_of(5, size)
+        client.create("/slow", data)
+        assert client.get("/slow")[0] == data
         assert states == []
         assert link.count == 1
 
