@@ -2,6 +2,7 @@
 
 Method: sockets of libzmq over loopback at the other end, and bare ones for what libzmq would not say."""
 
+import random
 import socket
 import struct
 import time
@@ -166,6 +167,35 @@ def test_who_does_not_read_is_sent_no_more_than_is_kept_for_it(ends: tuple[socke
         if waiter.wait(0):
             one.receive()
     assert one.send(b"head", [b"again"])
+    one.close()
+
+
+@pytest.mark.parametrize("first_bytes", [0, 30_000])
+def test_a_message_is_whole_wherever_the_kernel_stops_taking_it(
+    ends: tuple[socket.socket, socket.socket], first_bytes: int
+) -> None:
+    ours, theirs = ends
+    ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+    one, waiter = connection(ours, "DEALER")
+    other, _ = connection(theirs, "ROUTER")
+    while not (one.is_ready and other.is_ready):
+        assert one.receive() + other.receive() == []
+        assert (one.fault, other.fault) == (None, None)
+    chance = random.Random(1)
+    for size in range(3000, 40_000, 1111):
+        sent = [[b"head", chance.randbytes(first_bytes), chance.randbytes(size)] for _ in range(3)]
+        before = one.sent_bytes
+        assert all(one.send(head, [first, memoryview(last)]) for head, first, last in sent)
+        heard = other.receive()
+        while one.wants_room:
+            assert waiter.wait(int(WAIT_S * 1000))
+            one.receive()
+            heard += other.receive()
+        assert heard == sent
+        assert one.sent_bytes - before == 3 * (2 + 4 + (9 if first_bytes else 2) + first_bytes + 9 + size)
+    other.close()
+    assert not one.send(b"head", [bytes(10_000)])
+    assert one.fault == "Broken pipe"
     one.close()
 
 

@@ -1,7 +1,7 @@
 """What the worker's loop asks of the kernel: epoll, sockets, the monotonic clock."""
 
 from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memcmp, strlen
+from libc.string cimport memcmp, memset, strlen
 
 
 cdef extern from "<sys/epoll.h>" nogil:
@@ -24,6 +24,11 @@ cdef extern from "<sys/epoll.h>" nogil:
     int epoll_ctl(int epoll, int operation, int fd, epoll_event *event)
     int epoll_wait(int epoll, epoll_event *events, int count, int timeout_ms)
 
+cdef extern from "<sys/uio.h>" nogil:
+    struct iovec:
+        void *iov_base
+        size_t iov_len
+
 cdef extern from "<sys/socket.h>" nogil:
     enum:
         MSG_DONTWAIT
@@ -37,11 +42,15 @@ cdef extern from "<sys/socket.h>" nogil:
         uint16_t ss_family
     struct sockaddr:
         pass
+    struct msghdr:
+        iovec *msg_iov
+        size_t msg_iovlen
     int accept4(int fd, sockaddr *address, void *address_size, int flags)
     int setsockopt(int fd, int level, int option, const void *value, unsigned int size)
     int shutdown(int fd, int how)
     ssize_t recv(int fd, void *at, size_t size, int flags)
     ssize_t send(int fd, const void *at, size_t size, int flags)
+    ssize_t sendmsg(int fd, const msghdr *message, int flags)
 
 cdef extern from "<netinet/in.h>" nogil:
     enum:
@@ -119,6 +128,18 @@ cdef inline int epoll_change(int epoll, int operation, int fd, uint32_t events, 
     event.events = events
     event.data.u64 = <uint64_t>tag
     return epoll_ctl(epoll, operation, fd, &event)
+
+
+cdef inline ssize_t send_both(int fd, const void *head, size_t head_size, const void *rest, size_t rest_size) noexcept nogil:
+    """Sends from two places in one call, without waiting: how many bytes have gone, or -1 with errno."""
+    cdef iovec parts[2]
+    cdef msghdr message
+    parts[0].iov_base, parts[0].iov_len = <void *>head, head_size
+    parts[1].iov_base, parts[1].iov_len = <void *>rest, rest_size
+    memset(&message, 0, sizeof(message))
+    message.msg_iov = parts
+    message.msg_iovlen = 2
+    return sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL)
 
 
 cdef inline uint32_t peer_text(const sockaddr_storage *address, char *text, uint16_t *port) noexcept nogil:

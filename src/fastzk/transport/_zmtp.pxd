@@ -60,6 +60,8 @@ cdef class Connection:
     cdef int flush(self) except -1
     cdef int seal_more(self) except -1
     cdef void put(self, int flags, const void *at, size_t size) noexcept
+    cdef void put_head(self, int flags, size_t size) noexcept
+    cdef int send_last(self, const char *at, size_t size) except -1
     cdef int read_more(self) except -1
     cdef size_t read(self, char *at, size_t size) except? 0
     cdef int read_sealed(self, size_t size) except -1

@@ -15,7 +15,7 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from fastzk._core.memory.layout cimport (
     buffer_append, buffer_begin, buffer_consume, buffer_free, buffer_live, buffer_room, load_be64, store_be64)
-from fastzk.transport._linux cimport IPPROTO_TCP, MSG_DONTWAIT, MSG_NOSIGNAL, TCP_QUICKACK, close, recv, setsockopt
+from fastzk.transport._linux cimport IPPROTO_TCP, MSG_DONTWAIT, MSG_NOSIGNAL, TCP_QUICKACK, close, recv, send_both, setsockopt
 from fastzk.transport._linux cimport send as send_some
 from fastzk.transport._tls cimport TlsEnd
 from fastzk.transport._waiter cimport Waiter
@@ -26,6 +26,7 @@ from libc.string cimport memcmp, strerror
 cdef enum:
     TLS_ALERT = 0x15            # the first byte of what TLS says, when it refuses and else
     TLS_HANDSHAKE = 0x16
+    UNCOPIED_BYTES = 4 << 10    # the last part of a message, from so many bytes on, goes to the kernel from where it lies
     DELAY_ACKS_READS = 64       # the kernel forgets it in each pause, and is told again after so many
 
 # What was read and is still encrypted, of one connection at a time.
@@ -141,17 +142,23 @@ cdef class Connection:
         too much waits for it already."""
         cdef const uint8_t[::1] view
         cdef Py_ssize_t left = len(parts)
+        cdef const char *at
+        cdef size_t size
         if not self.is_ready or self.fault is not None or buffer_live(&self.out) > self.message_bytes_max:
             return False
         self.put(FRAME_MORE, PyBytes_AS_STRING(head), PyBytes_GET_SIZE(head))
         for part in parts:
             left -= 1
             if type(part) is bytes:
-                self.put(FRAME_MORE if left else 0, PyBytes_AS_STRING(part), PyBytes_GET_SIZE(part))
+                at, size = PyBytes_AS_STRING(part), PyBytes_GET_SIZE(part)
             else:
                 view = part
-                self.put(FRAME_MORE if left else 0, &view[0] if view.shape[0] else NULL, view.shape[0])
-        if not self.wants_room:
+                at, size = <const char *>&view[0] if view.shape[0] else NULL, view.shape[0]
+            if left or size < UNCOPIED_BYTES or self.wants_room or self.tls is not None:
+                self.put(FRAME_MORE if left else 0, at, size)
+            else:
+                self.send_last(at, size)
+        if not self.wants_room and self.fault is None:
             self.flush()
         return self.fault is None
 
@@ -180,7 +187,11 @@ cdef class Connection:
 
     cdef void put(self, int flags, const void *at, size_t size) noexcept:
         """One frame."""
-        cdef uint8_t *head = <uint8_t *>buffer_room(&self.out, 9 + size)
+        self.put_head(flags, size)
+        buffer_append(&self.out, at, size)
+
+    cdef void put_head(self, int flags, size_t size) noexcept:
+        cdef uint8_t *head = <uint8_t *>buffer_room(&self.out, 9)
         if size > 255:
             head[0] = <uint8_t>(flags | FRAME_LONG)
             store_be64(<char *>head + 1, size)
@@ -189,7 +200,22 @@ cdef class Connection:
             head[0] = <uint8_t>flags
             head[1] = <uint8_t>size
             self.out.size += 2
-        buffer_append(&self.out, at, size)
+
+    cdef int send_last(self, const char *at, size_t size) except -1:
+        """The last frame of a message, with all before it; only what the kernel does not take of it is copied."""
+        cdef size_t before, gone
+        cdef ssize_t count
+        self.put_head(0, size)
+        before = buffer_live(&self.out)
+        count = send_both(self.fd, buffer_begin(&self.out), before, at, size)
+        if count < 0 and errno != EAGAIN and errno != EINTR:
+            return self.fail(strerror(errno).decode())
+        gone = max(count, 0)
+        self.sent_bytes += gone
+        buffer_consume(&self.out, min(gone, before))
+        gone -= min(gone, before)
+        buffer_append(&self.out, at + gone, size - gone)
+        return 0
 
     cdef int flush(self) except -1:
         cdef const char *at

@@ -14,24 +14,13 @@ Rule: the client closes a connection that is over: when the other side does, its
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_free, buffer_live, load_be32, load_be64,
     store_be64)
-from fastzk.transport._linux cimport MSG_DONTWAIT, MSG_NOSIGNAL, send
+from fastzk.transport._linux cimport MSG_DONTWAIT, MSG_NOSIGNAL, send, send_both
 from fastzk.transport._zmtp cimport FRAME_COMMAND, FRAME_LONG, FRAME_MORE, GREETING_BYTES
 from fastzk.node.worker.connection cimport SENT_BYTES_MAX
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stdint cimport uint8_t, uint64_t
 from libc.stdlib cimport calloc, free
-from libc.string cimport memcmp, memcpy, memset
-
-cdef extern from "<sys/uio.h>" nogil:
-    struct iovec:
-        void *iov_base
-        size_t iov_len
-
-cdef extern from "<sys/socket.h>" nogil:
-    struct msghdr:
-        iovec *msg_iov
-        size_t msg_iovlen
-    ssize_t sendmsg(int fd, const msghdr *message, int flags)
+from libc.string cimport memcmp, memcpy
 
 cdef enum:
     MECHANISM_AT = 12           # of the greeting: its name, 20 bytes
@@ -221,24 +210,16 @@ cdef void begin_message(native_t *n, const char *rest, size_t size) noexcept nog
 
 
 cdef int native_send(native_t *n, int fd, const char *output, size_t size, size_t *gone) noexcept nogil:
-    cdef iovec parts[2]
-    cdef msghdr message
     cdef ssize_t count
-    cdef size_t head
-    memset(&message, 0, sizeof(message))
-    message.msg_iov = parts
-    message.msg_iovlen = 2
+    cdef size_t head, rest
     gone[0] = 0
     while True:
         begin_message(n, output + gone[0], size - gone[0])
         head = buffer_live(&n.out)
-        parts[0].iov_base = buffer_begin(&n.out)
-        parts[0].iov_len = head
-        parts[1].iov_base = <void *>(output + gone[0])
-        parts[1].iov_len = min(n.owed, size - gone[0])  # less when the rest was thrown away: the connection is to be cut
-        if head + parts[1].iov_len == 0:
+        rest = min(n.owed, size - gone[0])          # less when the rest was thrown away: the connection is to be cut
+        if head + rest == 0:
             return 0
-        count = sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL)
+        count = send_both(fd, buffer_begin(&n.out), head, output + gone[0], rest)
         if count < 0:
             if errno == EINTR:
                 continue
@@ -247,7 +228,7 @@ cdef int native_send(native_t *n, int fd, const char *output, size_t size, size_
         if <size_t>count > head:
             gone[0] += <size_t>count - head
             n.owed -= <size_t>count - head
-        if <size_t>count < head + parts[1].iov_len or SENT_BYTES_MAX <= gone[0] < size:
+        if <size_t>count < head + rest or SENT_BYTES_MAX <= gone[0] < size:
             return EAGAIN
 
 
