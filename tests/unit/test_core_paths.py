@@ -52,3 +52,13 @@ def test_every_beginning_of_a_wide_character() -> None:
             for rest in (b"", b"\x80", b"\xbf", b"\x80\x80", b"a"):
                 path = bytes([0x2F, lead, second]) + rest
                 assert is_valid(path) == is_valid_path(path), path
+
+
+def test_every_byte_at_every_place_of_a_long_name() -> None:
+    for filler in b" .0~":
+        for place in range(17):
+            for byte in range(0x100):
+                name = bytearray([filler] * 17)
+                name[place] = byte
+                for path in (b"/" + name, b"/a/" + name[:16], b"/" + name.replace(b"/", b"//")):
+                    assert is_valid(path) == is_valid_path(path), path
