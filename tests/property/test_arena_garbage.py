@@ -110,7 +110,7 @@ def test_a_name_that_begins_behind_its_path_is_not_listed(image: bytes) -> None:
     region = bytearray(image)
     arena = Arena.open(region)
     znode = probe.find(arena, b"/t/l") * 8
-    region[znode + 90 : znode + 92] = (65535).to_bytes(2, "little")  # its name_offset
+    region[znode + 88 : znode + 90] = (2).to_bytes(2, "little")  # its path_size: no more than its parent's
     assert probe.children(arena, probe.find(arena, b"/t"), 0) is None
 
 

@@ -87,7 +87,7 @@ def test_a_snapshot_taken_amid_writes_and_the_log_behind_it_are_the_tree(
         assert replay.digest == tree_digest(arena)
     assert replay.digest == server.digest()
     assert replay.settle() == (0, 0)
-    assert {znode[0]: znode[2:13] for znode in inside.znodes(arena)} == {
+    assert {znode[0]: znode[1:12] for znode in inside.znodes(arena)} == {
         path or b"/": (
             *(znode.czxid, znode.mzxid, znode.pzxid, znode.ctime, znode.mtime, znode.owner),
             *(znode.version, znode.cversion, znode.aversion, znode.acl, znode.data),

@@ -27,7 +27,7 @@ CONFIG = "/zookeeper/config"
 
 def stored(arena: Arena) -> list[tuple[object, ...]]:
     """Each znode as it stands in the arena, but for data and ACL."""
-    return sorted(znode[:11] for znode in inside.znodes(arena))
+    return sorted(znode[:10] for znode in inside.znodes(arena))
 
 
 @settings(max_examples=25, deadline=None)

@@ -49,7 +49,7 @@ def znodes(Arena arena) -> list[tuple[object, ...]]:
         elif has_children and znode.children:
             raise AssertionError(f"{path!r} has an empty list")
         found.append((
-            path, znode.name_offset, znode.czxid, znode.mzxid, znode.pzxid, znode.ctime.ms, znode.mtime.ms,
+            path, znode.czxid, znode.mzxid, znode.pzxid, znode.ctime.ms, znode.mtime.ms,
             znode.ephemeral_owner, znode.version, znode.cversion, znode.aversion, vector_of(a, znode.acl), data,
             len(children),
         ))

@@ -42,7 +42,7 @@ def lines(arena: Arena) -> list[dict[str, Any]]:
 
 
 def _znode(
-    path: bytes, name_offset: int, czxid: int, mzxid: int, pzxid: int, ctime: int, mtime: int, owner: int,
+    path: bytes, czxid: int, mzxid: int, pzxid: int, ctime: int, mtime: int, owner: int,
     version: int, cversion: int, aversion: int, acl: bytes, data: bytes | None, children: int,
 ) -> dict[str, Any]:  # fmt: skip
     kind = "persistent" if owner == 0 else "container" if owner == _CONTAINER else "ttl" if owner >> 56 == 0xFF else "ephemeral"

@@ -36,7 +36,7 @@ typedef uint32_t ref_t; /* an offset in the arena, in granules; 0 = none */
 
 #define GRANULE 8u
 #define ARENA_MAGIC 0x31616e6572417a46ull /* "FzArena1" */
-#define ARENA_VERSION 8u
+#define ARENA_VERSION 9u
 #define PAGE 4096u
 #define SIZE_CLASSES 128u
 #define ACL_SEGMENT 512u
@@ -134,7 +134,7 @@ typedef struct {
     /* What a search along a chain looks at stands together. */
     ref_t hash_next; /* next znode of the same bucket */
     uint16_t path_size;
-    uint16_t name_offset; /* where the last element of the path begins */
+    uint16_t hash_tag; /* a part of the path's hash (znode.pxd) */
     char path[];
 } znode_t;
 

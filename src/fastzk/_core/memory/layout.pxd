@@ -135,7 +135,7 @@ cdef extern from "layout.h" nogil:
         ref_t ephemeral_previous
         ref_t hash_next
         uint16_t path_size
-        uint16_t name_offset
+        uint16_t hash_tag
         char path[0]
 
     ctypedef struct child_list_t:

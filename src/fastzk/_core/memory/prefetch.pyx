@@ -6,9 +6,9 @@ Rule: nothing here is believed, and nothing is answered: a place that is wrong b
 
 from fastzk._core.memory.arena cimport arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
-from fastzk._core.memory.layout cimport load_be32, load_be64, ref_t, znode_t
-from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, path_hash
-from libc.stdint cimport int32_t, uint32_t, uint64_t
+from fastzk._core.memory.layout cimport load_be32, ref_t, znode_t
+from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, path_hash, tag_of
+from libc.stdint cimport int32_t, uint16_t, uint32_t, uint64_t
 
 
 cdef enum:
@@ -20,6 +20,7 @@ cdef enum:
 ctypedef struct wanted_t:
     const char *path
     uint32_t size
+    uint16_t tag
     const znode_t *znode        # of its chain, that was asked for last
 
 
@@ -75,23 +76,13 @@ cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:
 
 
 cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref) noexcept nogil:
-    """Asks for the end of a znode that may be the wanted one, with a path as long: one in three is not, and the end tells.  False
-    when there is none."""
-    cdef const char *end
+    """Asks for the last fields of a znode that may be the wanted one: its tag tells.  False when there is none."""
     wanted.znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD + <uint64_t>wanted.size)
     if wanted.znode == NULL:
         return False
-    end = <const char *>&wanted.znode.data
-    prefetch_all(end, wanted.znode.path + wanted.size - end)
+    prefetch(&wanted.znode.data)
+    prefetch(&wanted.znode.hash_tag)
     return True
-
-
-cdef inline bint is_found(const wanted_t *wanted) noexcept nogil:
-    """Most likely: paths of one length differ at their ends."""
-    cdef uint32_t size = wanted.size
-    if peek16(&wanted.znode.path_size) != size:
-        return False
-    return size < 8 or load_be64(wanted.znode.path + size - 8) == load_be64(wanted.path + size - 8)
 
 
 cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
@@ -100,15 +91,16 @@ cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
     cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
-    cdef uint64_t bucket
+    cdef uint64_t hash
     cdef const znode_t *znode
     cdef const char *data
     cdef int i, _step, left = 0
     if level >= 32:
         return
     for i in range(count):
-        bucket = bucket_of(level, split, <uint32_t>path_hash(wanted[i].path, wanted[i].size))
-        buckets[i] = index + min(bucket, a.index_capacity - 1)
+        hash = path_hash(wanted[i].path, wanted[i].size)
+        wanted[i].tag = tag_of(hash)
+        buckets[i] = index + min(bucket_of(level, split, <uint32_t>hash), a.index_capacity - 1)
         prefetch(buckets[i])
     for i in range(count):
         wanted[left] = wanted[i]
@@ -117,8 +109,8 @@ cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
         count, left = left, 0
         for i in range(count):
             znode = wanted[i].znode
-            if is_found(&wanted[i]):
-                prefetch(znode)
+            if peek16(&znode.hash_tag) == wanted[i].tag:
+                prefetch_all(<const char *>znode, ZNODE_HEAD + <size_t>wanted[i].size)
                 data = <const char *>arena_see(a, peek32(&znode.data), 1)
                 if data != NULL:
                     prefetch_all(data, peek32(&znode.data_size))

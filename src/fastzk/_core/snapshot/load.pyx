@@ -41,7 +41,7 @@ from fastzk._core.snapshot.records cimport (
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, path_hash
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, path_hash, tag_of
 from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -378,11 +378,9 @@ cdef class SnapshotLoader:
         if top is NULL:
             self.root = ref
             self.has_root = True
-            znode.name_offset = 1
         else:
             memcpy(znode.path, above.path, prefix)
             memcpy(znode.path + prefix + 1, name, record.name_size)
-            znode.name_offset = <uint16_t>(prefix + 1)
             znode.parent = top.ref
             znode.sibling = top.place
             (<child_list_t *>arena_own(a, top.children)).child[top.place] = ref      # new_children asked for all of it
@@ -426,6 +424,7 @@ cdef class SnapshotLoader:
         header.znode_count += 1
         self.made += 1
         digest_put(a, znode, hash, True)
+        znode.hash_tag = tag_of(hash)
         fresh.ref = ref
         fresh.bucket = <uint32_t>bucket_of(header.index_level, header.index_split, <uint32_t>hash)
         buffer_append(&self.fresh, &fresh, sizeof(fresh))
@@ -480,7 +479,8 @@ cdef class SnapshotLoader:
             ref = bucket[0]
             while ref:
                 other = <znode_t *>arena_own(a, ref)
-                if other.path_size == znode.path_size and memcmp(other.path, znode.path, znode.path_size) == 0:
+                if (other.hash_tag == znode.hash_tag and other.path_size == znode.path_size
+                        and memcmp(other.path, znode.path, znode.path_size) == 0):
                     return b"in this chunk, a znode that is there already"
                 ref = other.hash_next
             znode.hash_next = bucket[0]

@@ -16,6 +16,7 @@ ctypedef struct frame_t:        # a znode whose children are being encoded
     ref_t children
     uint32_t count
     uint32_t place              # of the next one
+    uint32_t names_begin        # in their paths
 
 ctypedef struct found_t:        # what the walk has met, to be held against the header
     uint64_t znodes
@@ -60,8 +61,8 @@ cdef class SnapshotEncoder:
     cdef void one_session(self) noexcept nogil
     cdef void results(self, const results_t *results, uint32_t count) noexcept nogil
     cdef void next_znode(self) noexcept nogil
-    cdef void znode(self, ref_t ref) noexcept nogil
-    cdef void znode_record(self, const znode_t *znode, uint32_t acl) noexcept nogil
+    cdef void znode(self, ref_t ref, uint32_t name_begins) noexcept nogil
+    cdef void znode_record(self, const znode_t *znode, uint32_t name_begins, uint32_t acl) noexcept nogil
     cdef void znode_data(self, const znode_t *znode, uint32_t acl) noexcept nogil
     cdef bint read_data(self, const znode_t *znode, char *to) noexcept nogil
     cdef ref_t first_ephemeral(self) noexcept nogil

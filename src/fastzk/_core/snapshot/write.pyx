@@ -30,7 +30,7 @@ from fastzk._core.snapshot.records cimport (
     SESSION_HAS_RESULTS, ZNODE_CHANGED, ZNODE_GUARDED, ZNODE_OWNED, ZNODE_PARENT, changed_part_t, ephemerals_record_t,
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, path_hash
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin, path_hash
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
@@ -134,7 +134,7 @@ cdef class SnapshotEncoder:
         elif self.stage == STAGE_SESSIONS:
             if self.session == 0:
                 self.stage = STAGE_ZNODES
-                self.znode(self.header.root)
+                self.znode(self.header.root, 1)
             else:
                 self.one_session()
         elif self.stage == STAGE_ZNODES:
@@ -274,9 +274,9 @@ cdef class SnapshotEncoder:
             prefetch(self.pin.base + <uint64_t>later * GRANULE)
             prefetch(self.pin.base + <uint64_t>later * GRANULE + 64)
         top.place += 1
-        self.znode(ref)
+        self.znode(ref, top.names_begin)
 
-    cdef void znode(self, ref_t ref) noexcept nogil:
+    cdef void znode(self, ref_t ref, uint32_t name_begins) noexcept nogil:
         cdef znode_t *znode = <znode_t *>self.znode_bytes
         cdef bint is_ephemeral
         cdef frame_t frame
@@ -288,7 +288,7 @@ cdef class SnapshotEncoder:
             znode.children = znode.child_count = 0          # its session's list stands there
             ref_map_put_once(&self.ephemerals, ref)
             self.found.ephemerals += 1
-        if znode.name_offset > znode.path_size or (znode.data_size != NULL_DATA and znode.data_size > DATA_SIZE_MAX):
+        if name_begins > znode.path_size or (znode.data_size != NULL_DATA and znode.data_size > DATA_SIZE_MAX):
             self.fail(b"a znode has impossible sizes")
             return
         self.found.znodes += 1
@@ -298,22 +298,23 @@ cdef class SnapshotEncoder:
         acl = self.vector(znode.acl)
         if self.broken is not NULL:
             return
-        self.znode_record(znode, acl)
+        self.znode_record(znode, name_begins, acl)
         self.znode_data(znode, acl)
         if znode.child_count:
             frame.children = znode.children
             frame.count = znode.child_count
             frame.place = 0
+            frame.names_begin = names_begin(znode.path_size)
             buffer_append(&self.frames, &frame, sizeof(frame))
 
-    cdef void znode_record(self, const znode_t *znode, uint32_t acl) noexcept nogil:
+    cdef void znode_record(self, const znode_t *znode, uint32_t name_begins, uint32_t acl) noexcept nogil:
         """The record, its parts and the name."""
         cdef znode_record_t record
         cdef changed_part_t changed
         cdef parent_part_t parent
         record.kind = RECORD_ZNODE
         record.flags = 0
-        record.name_size = znode.path_size - znode.name_offset
+        record.name_size = znode.path_size - name_begins
         record.acl = acl
         record.data_size = znode.data_size
         record.czxid = znode.czxid
@@ -341,7 +342,7 @@ cdef class SnapshotEncoder:
             buffer_append(&self.out, &znode.ephemeral_owner, sizeof(znode.ephemeral_owner))
         if record.flags & ZNODE_GUARDED:
             buffer_append(&self.out, &znode.aversion, sizeof(znode.aversion))
-        buffer_append(&self.out, znode.path + znode.name_offset, record.name_size)
+        buffer_append(&self.out, znode.path + name_begins, record.name_size)
 
     cdef void znode_data(self, const znode_t *znode, uint32_t acl) noexcept nogil:
         """The data; and what there is to count of a znode."""

@@ -4,23 +4,65 @@ Whoever changes a znode takes its old parts out of the header's sum and puts the
 the data changes.  It is the same on every node that applied the same entries.  It finds accidents, not forgers."""
 
 from fastzk._core.memory.arena cimport arena_t
-from fastzk._core.memory.layout cimport znode_t
+from fastzk._core.memory.layout cimport FZ_ASSERT, FZ_DEBUG, hash_bytes, mix64, znode_t
+from fastzk._core.tree.znode cimport PATH_SEED, is_session_id
 from libc.stdint cimport uint32_t, uint64_t
+
+
+cdef extern from *:
+    """
+    #define HIGH_SEED 0xb492b66fbe98f273ull
+    #define STAT_SEED 0xb1055ced5eed57a7ull
+    #define DATA_SEED 0x9fb21c651e98df25ull
+    """
+    uint64_t HIGH_SEED, STAT_SEED, DATA_SEED
 
 
 # `hash` is path_hash() of the znode's path.  Between take and put the znode is changed; its data only if both are told so.
 cdef void digest_take(arena_t *a, const znode_t *znode, uint64_t hash, bint with_data) noexcept nogil
 cdef void digest_put(arena_t *a, const znode_t *znode, uint64_t hash, bint with_data) noexcept nogil
-# Debug builds: now and then, by the zxid, the sum must be what a fresh computation gives.
-cdef void digest_check(arena_t *a, uint64_t zxid) noexcept nogil
 # From scratch; equals header.digest_* (debug builds and tests).
 cdef void tree_digest(arena_t *a, uint64_t *low, uint64_t *high) noexcept nogil
-# The parts themselves: of a znode's fields and its ACL's hash; of data that is neither null nor empty.
-cdef void digest_of_stat(const znode_t *znode, uint32_t acl_hash, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil
-cdef void digest_of_data(const char *data, uint32_t size, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil
+
+
+cdef inline void spread(uint64_t content, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
+    """What is added to the sum for content of a znode: 128 bits, so that sums of many do not meet."""
+    low[0] = mix64(content ^ HIGH_SEED, hash ^ PATH_SEED)
+    high[0] = mix64(content ^ PATH_SEED, hash ^ HIGH_SEED)
+
+
+cdef inline void digest_of_stat(const znode_t *znode, uint32_t acl_hash, uint64_t hash, uint64_t *low,
+                                uint64_t *high) noexcept nogil:
+    """The part of a znode's fields and its ACL's hash."""
+    cdef uint64_t word[9]
+    cdef uint32_t children = 0 if is_session_id(znode.ephemeral_owner) else znode.child_count
+    word[0] = znode.czxid
+    word[1] = znode.mzxid
+    word[2] = znode.pzxid
+    word[3] = znode.ctime.ms
+    word[4] = znode.mtime.ms
+    word[5] = znode.ephemeral_owner
+    word[6] = <uint64_t><uint32_t>znode.version << 32 | <uint32_t>znode.cversion
+    word[7] = <uint64_t><uint32_t>znode.aversion << 32 | children
+    word[8] = <uint64_t>acl_hash << 32 | znode.data_size
+    spread(hash_bytes(<const char *>word, sizeof(word), hash ^ STAT_SEED), hash, low, high)
+
+
+cdef inline void digest_of_data(const char *data, uint32_t size, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
+    """The part of data that is neither null nor empty."""
+    spread(hash_bytes(data, size, hash ^ DATA_SEED), hash, low, high)
 
 
 cdef inline void digest_add(uint64_t *low, uint64_t *high, uint64_t plus_low, uint64_t plus_high) noexcept nogil:
     """Adds 128 bits to 128."""
     low[0] += plus_low
     high[0] += plus_high + (low[0] < plus_low)
+
+
+cdef inline void digest_check(arena_t *a, uint64_t zxid) noexcept nogil:
+    """Debug builds: now and then, by the zxid, the sum must be what a fresh computation gives."""
+    cdef uint64_t low
+    cdef uint64_t high
+    if FZ_DEBUG and zxid % 1024 == 0:
+        tree_digest(a, &low, &high)
+        FZ_ASSERT(low == a.header.digest_low and high == a.header.digest_high)

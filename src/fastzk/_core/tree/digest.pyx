@@ -1,40 +1,10 @@
 """The digest: each znode's hash, and the sum that is kept of them."""
 
 from fastzk._core.memory.arena cimport arena_change_header, arena_own, arena_t
-from fastzk._core.memory.layout cimport FZ_ASSERT, FZ_DEBUG, acl_t, arena_header_t, hash_bytes, mix64, ref_t, znode_t
+from fastzk._core.memory.layout cimport acl_t, arena_header_t, ref_t, znode_t
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, large_hash, large_hash_anew
-from fastzk._core.tree.znode cimport PATH_SEED, is_session_id, path_hash
-from libc.stdint cimport uint32_t, uint64_t
-
-
-cdef uint64_t HIGH_SEED = <uint64_t>0xb492b66fbe98f273
-cdef uint64_t STAT_SEED = <uint64_t>0xb1055ced5eed57a7
-cdef uint64_t DATA_SEED = <uint64_t>0x9fb21c651e98df25
-
-
-cdef inline void spread(uint64_t content, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
-    """What is added to the sum for content of a znode: 128 bits, so that sums of many do not meet."""
-    low[0] = mix64(content ^ HIGH_SEED, hash ^ PATH_SEED)
-    high[0] = mix64(content ^ PATH_SEED, hash ^ HIGH_SEED)
-
-
-cdef void digest_of_stat(const znode_t *znode, uint32_t acl_hash, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
-    cdef uint64_t word[9]
-    cdef uint32_t children = 0 if is_session_id(znode.ephemeral_owner) else znode.child_count
-    word[0] = znode.czxid
-    word[1] = znode.mzxid
-    word[2] = znode.pzxid
-    word[3] = znode.ctime.ms
-    word[4] = znode.mtime.ms
-    word[5] = znode.ephemeral_owner
-    word[6] = <uint64_t><uint32_t>znode.version << 32 | <uint32_t>znode.cversion
-    word[7] = <uint64_t><uint32_t>znode.aversion << 32 | children
-    word[8] = <uint64_t>acl_hash << 32 | znode.data_size
-    spread(hash_bytes(<const char *>word, sizeof(word), hash ^ STAT_SEED), hash, low, high)
-
-
-cdef void digest_of_data(const char *data, uint32_t size, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
-    spread(hash_bytes(data, size, hash ^ DATA_SEED), hash, low, high)
+from fastzk._core.tree.znode cimport path_hash
+from libc.stdint cimport uint64_t
 
 
 cdef inline void stat_digest(arena_t *a, const znode_t *znode, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
@@ -99,11 +69,3 @@ cdef void tree_digest(arena_t *a, uint64_t *low, uint64_t *high) noexcept nogil:
             elif data_digest(a, znode, hash, &part_low, &part_high):
                 digest_add(low, high, part_low, part_high)
             ref = znode.hash_next
-
-
-cdef void digest_check(arena_t *a, uint64_t zxid) noexcept nogil:
-    cdef uint64_t low
-    cdef uint64_t high
-    if FZ_DEBUG and zxid % 1024 == 0:
-        tree_digest(a, &low, &high)
-        FZ_ASSERT(low == a.header.digest_low and high == a.header.digest_high)

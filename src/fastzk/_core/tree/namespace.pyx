@@ -30,7 +30,6 @@ from fastzk._core.memory.arena cimport (
     peek16,
     peek32,
     peek64,
-    prefetch,
 )
 from fastzk._core.codes cimport (
     ERR_BAD_ARGUMENTS,
@@ -65,7 +64,7 @@ from fastzk._core.memory.layout cimport (
 )
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, data_free, data_store, large_copy
 from fastzk._core.tree.session_table cimport session_disown, session_find, session_own
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, path_hash
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, TAG_SHIFT, ZNODE_HEAD, bucket_of, is_session_id, path_hash, tag_of
 from libc.stdint cimport int32_t, int64_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -116,7 +115,7 @@ cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint3
         return ERR_BAD_ARGUMENTS
     made_size[0] = size
     made_hash[0] = path_hash(made, size)
-    return ERR_NODE_EXISTS if find(a, made, size, made_hash) else ERR_OK
+    return ERR_NODE_EXISTS if find(a, made, size, made_hash[0]) else ERR_OK
 
 
 cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_size, const char *data, uint32_t data_size,
@@ -129,7 +128,6 @@ cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_s
 cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, const char *made, uint32_t made_size,
                             uint64_t made_hash, const char *data, uint32_t data_size, ref_t acl, uint64_t owner, uint64_t zxid,
                             int64_t time_ms, ref_t *ref_made) noexcept nogil:
-    cdef uint32_t above_size = (<const znode_t *>arena_own(a, parent)).path_size
     cdef ref_t session = 0
     cdef ref_t data_ref = 0
     cdef ref_t ref
@@ -158,7 +156,6 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
     znode.data = data_ref
     znode.data_size = data_size
     znode.path_size = <uint16_t>made_size
-    znode.name_offset = <uint16_t>(above_size + 1 if above_size > 1 else 1)     # the root's path is the slash itself
     memcpy(znode.path, made, made_size)
     if session:
         session_own(a, session, ref, znode)
@@ -178,6 +175,7 @@ cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint64_t hash) noexcept 
     cdef ref_t *bucket
     cdef int _i
     bucket = arena_change_bucket(a, bucket_of(header.index_level, header.index_split, <uint32_t>hash))
+    znode.hash_tag = tag_of(hash)
     znode.hash_next = bucket[0]
     bucket[0] = ref
     header.znode_count += 1
@@ -378,6 +376,7 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
     cdef uint64_t buckets = <uint64_t>1 << header.index_level
     cdef ref_t *end[2]
     cdef znode_t *znode
+    cdef uint64_t hash
     cdef ref_t ref
     cdef int side
     if buckets + header.index_split == a.index_capacity:
@@ -387,7 +386,8 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
     ref = end[0][0]
     while ref:
         znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD)
-        side = 1 if path_hash(znode.path, znode.path_size) & buckets else 0
+        hash = <uint64_t>znode.hash_tag << TAG_SHIFT if buckets >> TAG_SHIFT else path_hash(znode.path, znode.path_size)
+        side = 1 if hash & buckets else 0
         end[side][0] = ref
         end[side] = &znode.hash_next
         ref = znode.hash_next
@@ -404,7 +404,6 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
 cdef void fetch_chains(arena_t *a, uint64_t bucket, uint64_t count) noexcept nogil:
     """Walks the chains that are split next side by side: their znodes are old, and memory brings many in the time of one."""
     cdef ref_t refs[SPLITS_AHEAD]
-    cdef const znode_t *znode
     cdef uint64_t i, left
     memcpy(refs, <const ref_t *>(a.base + a.index_offset) + bucket, count * sizeof(ref_t))
     while count:
@@ -414,9 +413,7 @@ cdef void fetch_chains(arena_t *a, uint64_t bucket, uint64_t count) noexcept nog
             left += refs[i] != 0
         count = left
         for i in range(count):
-            znode = <const znode_t *>arena_own(a, refs[i])
-            prefetch(znode.path + 48)
-            refs[i] = znode.hash_next
+            refs[i] = peek32(&(<const znode_t *>arena_own(a, refs[i])).hash_next)     # a load that the compiler keeps
 
 
 cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t hash) noexcept nogil:
@@ -430,14 +427,14 @@ cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t ha
 # Reading.
 
 cdef ref_t tree_find(arena_t *a, const char *path, uint32_t path_size) noexcept nogil:
-    return find(a, path, path_size, NULL)
+    return find(a, path, path_size, path_hash(path, path_size))
 
 
 cdef ref_t tree_find_hashed(arena_t *a, const char *path, uint32_t path_size, uint64_t hash) noexcept nogil:
-    return find(a, path, path_size, &hash)
+    return find(a, path, path_size, hash)
 
 
-cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, const uint64_t *hash) noexcept nogil:
+cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint64_t hash) noexcept nogil:
     cdef uint64_t sequence = peek64(&a.header.sequence)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
@@ -447,7 +444,7 @@ cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, const u
     cdef ref_t ref
     if level >= 32:
         return 0
-    bucket = bucket_of(level, split, <uint32_t>(path_hash(path, path_size) if hash is NULL else hash[0]))
+    bucket = bucket_of(level, split, <uint32_t>hash)
     if bucket >= a.index_capacity:
         return 0
     ref = peek32(<const ref_t *>(a.base + a.index_offset) + bucket)
@@ -455,8 +452,8 @@ cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, const u
         znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD)
         if znode == NULL:
             return 0
-        if (peek16(&znode.path_size) == path_size and arena_see(a, ref, ZNODE_HEAD + path_size) != NULL
-                and memcmp(znode.path, path, path_size) == 0):
+        if (peek16(&znode.hash_tag) == tag_of(hash) and peek16(&znode.path_size) == path_size
+                and arena_see(a, ref, ZNODE_HEAD + path_size) != NULL and memcmp(znode.path, path, path_size) == 0):
             return ref
         ref = peek32(&znode.hash_next)
         steps += 1
@@ -533,7 +530,6 @@ cdef int tree_format(arena_t *a) except -1:
         memset(root, 0, ZNODE_HEAD)
         root.acl = acl_intern(a, everything, <uint32_t>len(everything))
         root.path_size = 1
-        root.name_offset = 1
         root.path[0] = c"/"
         insert(a, header.root, root, path_hash(root.path, root.path_size))
         is_done = (

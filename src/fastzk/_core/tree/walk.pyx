@@ -30,7 +30,7 @@ from fastzk._core.memory.layout cimport (
     session_t,
     store_be32,
 )
-from fastzk._core.tree.znode cimport LIST_HEAD, ZNODE_HEAD, is_session_id
+from fastzk._core.tree.znode cimport LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin
 from libc.string cimport memcmp
 
 cdef enum:
@@ -50,7 +50,7 @@ cdef int tree_children_before(arena_t *a, const znode_t *znode, uint32_t before,
     cdef const child_list_t *siblings
     cdef const znode_t *child
     cdef uint32_t size
-    cdef uint32_t name
+    cdef uint32_t name = names_begin(peek16(&znode.path_size))
     cdef uint32_t i
     cdef ref_t ref
     first[0] = 0
@@ -73,7 +73,6 @@ cdef int tree_children_before(arena_t *a, const znode_t *znode, uint32_t before,
         if child == NULL:
             return -1
         size = peek16(&child.path_size)
-        name = peek16(&child.name_offset)
         # With its parent and place checked no block counts twice: what is appended is never larger than the heap.
         if (peek32(&child.parent) != parent or peek32(&child.sibling) != i or name > size
                 or arena_see(a, ref, ZNODE_HEAD + <uint64_t>size) == NULL):

@@ -1,7 +1,7 @@
 """What the modules of the tree share about a znode: the sizes of its parts, its hash, whose ephemeral it is."""
 
 from fastzk._core.memory.layout cimport hash_bytes
-from libc.stdint cimport uint32_t, uint64_t
+from libc.stdint cimport uint16_t, uint32_t, uint64_t
 
 
 cdef extern from *:
@@ -15,10 +15,21 @@ cdef enum:
     ZNODE_HEAD = 92
     ACL_HEAD = 16
     LIST_HEAD = 4
+    TAG_SHIFT = 16              # bits of a hash below its tag
 
 
 cdef inline uint64_t path_hash(const char *path, uint32_t size) noexcept nogil:
     return hash_bytes(path, size, PATH_SEED)
+
+
+# What a znode keeps of its hash: it tells those of a chain apart, and in a large index where each goes when the chain is split.
+cdef inline uint16_t tag_of(uint64_t hash) noexcept nogil:
+    return <uint16_t>(hash >> TAG_SHIFT)
+
+
+# Where the names begin in the paths of a znode's children.  The root's path is the slash itself.
+cdef inline uint32_t names_begin(uint32_t path_size) noexcept nogil:
+    return path_size + 1 if path_size > 1 else 1
 
 
 # True for the owner of a plain ephemeral: the session ids.  (0, a container's mark and a TTL's are not.)

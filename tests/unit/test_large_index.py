@@ -1,0 +1,49 @@
+"""Goal: the path index finds what is there and nothing else at the sizes where it goes by the znodes' tags.
+
+Method: a tree grows through them, from its first znode on or from a snapshot."""
+
+import pytest
+
+from fastzk._core.memory.arena import Arena
+from fastzk._core.snapshot.load import SnapshotLoader
+from fastzk._core.snapshot.write import SnapshotEncoder
+from fastzk._core.tree.namespace import format_tree
+from support import _arena_fields as inside
+from support import _tree as tree
+from support.snapshots import new_arena
+
+OPEN = b"\0\0\0\1\0\0\0\x1f\0\0\0\5world\0\0\0\6anyone"
+REGION_BYTES = 64 << 20
+PATHS = [b"/%07d" % number for number in range(140_000)]
+
+
+def create(arena: Arena, paths: list[bytes]) -> None:
+    for path in paths:
+        assert tree.create(arena, path, None, OPEN, 0, 0, 1, 1) == (0, path)
+
+
+def through_a_snapshot(arena: Arena) -> Arena:
+    loaded = new_arena(REGION_BYTES)
+    arena.pin()
+    encoder = SnapshotEncoder(arena, 1 << 18)
+    loader = SnapshotLoader(loaded, encoder.state)
+    for chunk in iter(encoder.next_chunk, None):
+        loader.add_chunk(chunk)
+    loader.finish()
+    return loaded
+
+
+@pytest.mark.parametrize("is_loaded", [False, True])
+def test_what_is_there_is_found_and_nothing_else(is_loaded: bool) -> None:
+    arena = new_arena(REGION_BYTES)
+    format_tree(arena)
+    create(arena, PATHS[:60_000])
+    if is_loaded:
+        arena = through_a_snapshot(arena)
+    create(arena, PATHS[60_000:])
+    assert inside.index_size(arena)[0] == 17
+    assert all(tree.find(arena, path) for path in PATHS)
+    # Some ten of these meet a znode of their own bucket, tag and size.
+    assert not any(tree.find(arena, b"/x%06d" % number) for number in range(300_000))
+    assert all(tree.delete(arena, path, -1, 2) == 0 for path in PATHS[::2])
+    assert [path for path in PATHS if tree.find(arena, path)] == PATHS[1::2]
