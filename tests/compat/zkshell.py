@@ -123,7 +123,9 @@ def transcript(jars: str, host: str, script: str, options: Sequence[str] = ()) -
             if command == "whoami":
                 output.sort()  # ZooKeeper keeps identities in a hash table
             found += [names.plain(each).replace(host, "$HOST") for each in output]
-            found += [names.plain(each) for each in shell.events[shown:]]
+            heard = [names.plain(each) for each in shell.events[shown:]]
+            # The end of the old client and the begin of the new one are told by a thread of each.
+            found += sorted(heard) if command.startswith("connect ") else heard
             shown = len(shell.events)
         found.append(f"exit status {shell.quit()}")
     return found
