@@ -15,13 +15,15 @@ from fastzk._core.tree.reads import answer
 from fastzk.defs import OpCode, Xid
 from fastzk.errors import ErrorCode
 from fastzk.wire.frames import split_message
-from fastzk.wire.records import decode_reply_header
+from fastzk.wire.records import ConnectRequest, ConnectResponse, decode_reply_header
 from support.model import packed
-from support.serving import Node, connect_request, connected, framed, heard, make_create, make_set, move, opened
+from support.serving import Node, connected, framed, heard, make_create, make_set, move, opened
 
 PATHS = (b"/", b"/a", b"/b")
 ENTRY, PART = 416, 25
 OPEN = 3
+TCP, NATIVE = 0, 1
+ASKS_FOR_SIZE = 8  # of protocolVersion
 
 
 @pytest.fixture
@@ -108,15 +110,16 @@ def test_what_is_too_large_is_refused_in_its_turn(is_agreed: bool, op: OpCode) -
 class Sender:
     """A client that has begun with a large request: its pings wait behind that."""
 
-    def __init__(self, node: Node, timeout_ms: int) -> None:
-        client = opened(node)
-        client.send(connect_request(timeout_ms=timeout_ms))
+    def __init__(self, node: Node, timeout_ms: int, *, is_ours: bool = False, size: int = 2_500_000) -> None:
+        client = opened(node, wire=NATIVE if is_ours else TCP)
+        client.send(framed(ConnectRequest(0, timeout_ms, 0, bytes(16), protocol_version=ASKS_FOR_SIZE * is_ours).encode()))
         move(node)
-        heard(client)
         self.server, self.slot, self._begin_ms = client.server, client.slot, node.now_ms
+        assert ConnectResponse.decode(self._said()[0]).timeout_ms == timeout_ms
         self._now_ms = 0
         self.words_ms: list[int] = []  # when it was sent something, which the transport was told of
-        client.send(struct.pack(">i", 2_500_000))
+        client.send(struct.pack(">i", size))
+        self.at_once = [decode_reply_header(each).xid for each in self._said()]
 
     def go_on(self, ms: int, sends_every_ms: int) -> None:
         """So much time passes, with a sweep each second; 0: it sends nothing."""
@@ -126,12 +129,16 @@ class Sender:
                 self.server.take_bytes(self.slot, bytes(100), self._begin_ms + now_ms)
             if now_ms % 1000 == 0:
                 self.server.sweep_at(self._begin_ms + now_ms)
-            if said := self.server.output(self.slot):
-                assert [decode_reply_header(each).xid for each in split_message(said, 1000)] == [Xid.PING]
+            if self.server.output(self.slot):
                 assert self.slot in self._dirty()
-                self.server.output_sent(self.slot, len(said))
+                assert [decode_reply_header(each).xid for each in self._said()] == [Xid.PING]
                 self.words_ms.append(now_ms)
         self._now_ms += ms
+
+    def _said(self) -> list[bytes]:
+        said = self.server.output(self.slot)
+        self.server.output_sent(self.slot, len(said))
+        return split_message(said, 1000)
 
     def _dirty(self) -> list[int]:
         return list(iter(self.server.take_dirty, -1))
@@ -147,6 +154,16 @@ def test_who_sends_for_long_hears_that_the_server_is_there(node: Node, timeout_m
     silences = [later - earlier for earlier, later in pairwise([0, *sender.words_ms, 2 * timeout_ms])]
     assert max(silences) <= timeout_ms // 6 + 50 < timeout_ms // 3 - 400
     assert min(silences[:-1]) >= timeout_ms // 6
+
+
+@pytest.mark.parametrize(("is_ours", "size", "xids"), [(True, 2_500_000, [Xid.PING]), (True, 500_000, []), (False, 2_500_000, [])])
+def test_our_client_hears_it_as_soon_as_megabytes_begin_to_come(node: Node, is_ours: bool, size: int, xids: list[int]) -> None:
+    """While it copied them it could not ping: on a busy machine that has used up the time that it could wait."""
+    sender = Sender(node, 6000, is_ours=is_ours, size=size)
+    assert sender.at_once == xids
+    sender.go_on(2500, sends_every_ms=50)
+    sender.go_on(10_000, sends_every_ms=0)
+    assert sender.words_ms == [1000, 2000, 3000]
 
 
 def test_who_only_pings_behind_a_large_request_is_answered_at_once(node: Node) -> None:

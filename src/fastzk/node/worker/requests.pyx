@@ -122,14 +122,15 @@ cdef class Requests(Credentials):
     cdef void break_silence(self, connection_t *c, int32_t slot) noexcept nogil:
         """Sends a ping's reply to a client whose pings are behind a large request, which is slow to come or to be passed on.
 
-        Not at once: some clients take for a fault what they have not asked for.  Not to one that has fallen silent: he must find
-        out.  And since he takes it to mean that his session was heard of, it is."""
+        At once only to ours, after megabytes that it was long in copying: others may take for a fault what they have not asked for.
+        Not to one that has fallen silent: he must find out.  And since he takes it to mean that his session was heard of, it is."""
         cdef size_t live = buffer_live(&c.input)
+        cdef bint has_waited = c.silent_ms and c.silent_replied == c.replied
         if c.state != CONNECTION_OPEN or live < 4 or max(live, <size_t>load_be32(buffer_begin(&c.input))) <= LARGE_MIN:
             return
-        if c.silent_ms and c.silent_replied == c.replied:
-            if c.heard_ms <= c.silent_ms or self.now_ms < c.silent_ms + c.timeout_ms // WORDS_OF_TIMEOUT:
-                return
+        if has_waited and (c.heard_ms <= c.silent_ms or self.now_ms < c.silent_ms + c.timeout_ms // WORDS_OF_TIMEOUT):
+            return
+        if has_waited or c.frame_told and c.heard_ms == self.now_ms and load_be32(buffer_begin(&c.input)) > USUAL_MAX:
             self.on_message(slot, self.now_ms)
             self.answer_now(c, slot, XID_PING, 0)
             self.mark_dirty(c, slot)
