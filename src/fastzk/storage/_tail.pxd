@@ -5,12 +5,7 @@ docs/internals/log-format.md says what is written when, and why in that order.""
 
 from fastzk.storage._ahead cimport ahead_t
 from libc.stdint cimport int64_t, uint32_t, uint64_t
-
-
-cdef extern from "<sys/uio.h>" nogil:
-    struct iovec:
-        void *iov_base
-        size_t iov_len
+from posix.uio cimport iovec
 
 
 cdef enum:

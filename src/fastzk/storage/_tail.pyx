@@ -10,6 +10,7 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free
 from libc.string cimport memset
+from posix.uio cimport iovec
 
 
 cdef extern from "<sys/uio.h>" nogil:

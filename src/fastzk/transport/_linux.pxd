@@ -1,7 +1,8 @@
-"""What the worker's loop asks of the kernel: epoll, sockets, the monotonic clock."""
+"""What the compiled loops ask of the kernel: epoll, sockets, the monotonic clock."""
 
 from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memset, strlen
+from posix.uio cimport iovec
 
 
 cdef extern from "<sys/epoll.h>" nogil:
@@ -23,11 +24,6 @@ cdef extern from "<sys/epoll.h>" nogil:
     int epoll_create1(int flags)
     int epoll_ctl(int epoll, int operation, int fd, epoll_event *event)
     int epoll_wait(int epoll, epoll_event *events, int count, int timeout_ms)
-
-cdef extern from "<sys/uio.h>" nogil:
-    struct iovec:
-        void *iov_base
-        size_t iov_len
 
 cdef extern from "<sys/socket.h>" nogil:
     enum:

@@ -41,7 +41,7 @@ from fastzk._core.snapshot.records cimport (
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, path_hash, tag_of
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, names_begin, path_hash, tag_of
 from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -353,7 +353,7 @@ cdef class SnapshotLoader:
         cdef arena_t *a = self.a
         cdef const znode_t *above = NULL
         cdef frame_t *top = self.top_frame()
-        cdef uint32_t prefix = 0
+        cdef uint32_t name_at = 1
         cdef uint32_t size
         cdef znode_t *znode
         cdef ref_t ref
@@ -365,8 +365,8 @@ cdef class SnapshotLoader:
             size = 1
         else:
             above = <const znode_t *>arena_own(a, top.ref)
-            prefix = above.path_size if above.path_size > 1 else 0
-            size = prefix + 1 + record.name_size
+            name_at = names_begin(above.path_size)
+            size = name_at + record.name_size
             if size > PATH_BYTES_MAX:
                 return b"a path that is too long"
         ref = arena_alloc(a, ZNODE_HEAD + size)
@@ -379,13 +379,13 @@ cdef class SnapshotLoader:
             self.root = ref
             self.has_root = True
         else:
-            memcpy(znode.path, above.path, prefix)
-            memcpy(znode.path + prefix + 1, name, record.name_size)
+            memcpy(znode.path, above.path, name_at - 1)
+            memcpy(znode.path + name_at, name, record.name_size)
             znode.parent = top.ref
             znode.sibling = top.place
             (<child_list_t *>arena_own(a, top.children)).child[top.place] = ref      # new_children asked for all of it
             top.place += 1
-        znode.path[prefix] = c"/"
+        znode.path[name_at - 1] = c"/"
         znode.czxid = record.czxid
         znode.ctime.ms = <uint64_t>record.ctime_ms
         znode.mzxid = changed.mzxid

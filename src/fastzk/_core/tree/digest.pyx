@@ -1,4 +1,4 @@
-"""The digest: each znode's hash, and the sum that is kept of them."""
+"""The digest's sum in the header, kept as znodes come, change and go; the hashes are in digest.pxd."""
 
 from fastzk._core.memory.arena cimport arena_change_header, arena_own, arena_t
 from fastzk._core.memory.layout cimport acl_t, arena_header_t, ref_t, znode_t
