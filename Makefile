@@ -54,8 +54,10 @@ help:
 	@echo 'make bench-report   every measurement there is, some hours; build/bench/report.html and docs/performance.md'
 	@echo 'make clean      all of it away again'
 
+# pip itself comes first: that of Python 3.11 takes twice as long for the rest.
 $(VENV)/.deps: requirements/dev.txt
 	$(PYTHON) -m venv $(VENV)
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --constraint requirements/dev.txt --upgrade pip
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --requirement requirements/dev.txt
 	@touch $@
 
@@ -93,8 +95,8 @@ long: build
 lint: build
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	PATH=$(CURDIR)/$(BIN):$$PATH cython-lint $$(git ls-files '*.pyx' '*.pxd') & cython=$$!; \
-	    $(BIN)/mypy; types=$$?; wait $$cython && exit $$types  # side by side: each uses one core
+	git ls-files '*.pyx' '*.pxd' | PATH=$(CURDIR)/$(BIN):$$PATH xargs -P 2 -n 50 cython-lint & cython=$$!; \
+	    $(BIN)/mypy; types=$$?; wait $$cython && exit $$types  # side by side: each process uses one core
 
 run: build
 	$(BIN)/python tools/run.py

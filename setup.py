@@ -13,6 +13,7 @@ FASTZK_BUILD chooses the mode (run `make clean` when changing it):
     none     nothing is compiled: for an installation that uses what was built in place before
 """
 
+import gc
 import os
 from pathlib import Path
 
@@ -36,6 +37,7 @@ if MODE not in FLAGS:
     raise SystemExit(f"FASTZK_BUILD={MODE!r} is not a build mode; use one of {', '.join(FLAGS)}")
 WARNINGS = ["-Wall", "-Wextra", "-Wno-unused-function", "-Wno-unused-parameter", "-Wno-missing-field-initializers"]
 CHECKED = MODE != "release"
+gc.set_threshold(200_000, 50, 50)  # Cython's trees live long: to look for garbage in them takes a tenth of its time
 
 BOTH = {"language_level": 3, "binding": True, "embedsignature": True, "freethreading_compatible": False}
 COMPILED = {**BOTH, "wraparound": False, "cdivision": True, "boundscheck": CHECKED, "initializedcheck": CHECKED}
