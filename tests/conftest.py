@@ -52,6 +52,18 @@ LONG = (
     "test_lock_kills",
     "test_zkcli_secured",
     "test_kills",
+    "test_hostile",
+    "test_http_process",
+    "test_log_power_loss",
+    "test_peer_tls",
+    "test_examples",
+    "test_prometheus",
+    "test_large_requests",
+    "test_away",
+    "test_slow_strangers",
+    "test_slow_disk",
+    "test_thin_disk",
+    "test_slow_clients",
 )
 
 
