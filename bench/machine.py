@@ -20,6 +20,7 @@ import etcd
 import zookeeper
 from fastzk.testing.ensemble import file_system_of
 from figures import Condition, Figure
+from processor_time import ProcessorTime
 from support.maven import Unavailable
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -56,16 +57,10 @@ def fdatasync_p50_us(directory: Path) -> float:
 
 
 def busy_percent() -> float:
-    """How busy all processors were while we slept, what the hypervisor gave to others included."""
-
-    def ticks() -> tuple[int, int]:
-        fields = [int(field) for field in Path("/proc/stat").read_text().splitlines()[0].split()[1:9]]
-        return sum(fields), fields[3] + fields[4]  # user nice system IDLE IOWAIT irq softirq steal
-
-    all_before, idle_before = ticks()
+    """How busy all processors were while we slept."""
+    before = ProcessorTime.now()
     time.sleep(BUSY_WATCH_S)
-    all_after, idle_after = ticks()
-    return 100.0 * (1 - (idle_after - idle_before) / max(1, all_after - all_before))
+    return ProcessorTime.now().busy_percent(before)
 
 
 def java_version() -> str:

@@ -14,6 +14,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from figures import Condition
 from goals import GOALS
 from plots import PLOTS, Picture, draw, split
+from processor_time import STOLEN_PERCENT_MAX
 from reasons import REASONS
 from results import Results, Series, Spread, load, number
 from verdicts import Row, judge, unmatched
@@ -108,6 +109,9 @@ def content(results: Results) -> dict[str, Any]:
         "commits": {run.commit: sorted(name for name in runs if runs[name].commit == run.commit) for run in runs.values()},
         "small": sorted(name for name, run in runs.items() if run.scale != 1.0),
         "broken": sorted(name for name, run in runs.items() if not run.is_whole),
+        "disturbed": [
+            f"{name} {run.stolen_percent:.0f} %" for name, run in sorted(runs.items()) if run.stolen_percent > STOLEN_PERCENT_MAX
+        ],
         "tables": {name: table_of(found) for name in results.scenarios if (found := results.find(name))},
     }
 

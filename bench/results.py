@@ -59,6 +59,7 @@ class Run:
     scale: float
     state: str  # begun, took_s, failed_after_s
     seconds: float = 0.0
+    stolen_percent: float = 0.0  # of the processors' time (processor_time.py)
 
     @property
     def is_whole(self) -> bool:
@@ -98,7 +99,8 @@ class Results:
         if figure.measure == "begun":
             self._series = {key: series for key, series in self._series.items() if series.scenario != name}
         seconds = 0.0 if figure.measure == "begun" else figure.value
-        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds)
+        stolen = float(about.get("stolen_percent", 0.0))
+        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds, stolen)
 
     def is_done(self, scenario: str, commit: str, scale: float) -> bool:
         """True when its last run was whole, of the same sources, at the same scale."""

@@ -4,8 +4,8 @@ Rules: a scenario that fails is told at the end and stops no other.  What is don
 is not done again unless asked for, so that an interrupted run goes on where it was.  Nothing runs beside a scenario.
 
 How it works: beside the scenarios' own figures the book gets lines of scenario `run`: the machine at the start of a run, and
-for each scenario `begun`, then `took_s` or `failed_after_s`.  They carry commit and scale; what a scenario noted before it was
-begun again does not count any more (results.py)."""
+for each scenario `begun`, then `took_s` or `failed_after_s`.  They carry commit and scale, the last one also how much of the
+processors' time was stolen; what a scenario noted before it was begun again does not count any more (results.py)."""
 
 import compileall
 import importlib
@@ -19,6 +19,7 @@ from pathlib import Path
 
 import machine
 from figures import Book, Condition, Figure
+from processor_time import STOLEN_PERCENT_MAX, ProcessorTime
 from results import Results, load
 
 BENCH = Path(__file__).resolve().parent
@@ -103,10 +104,13 @@ def _run_all(todo: Sequence[str], plan: Plan, commit: str, book: Book) -> dict[s
         print(f"\n[{number}/{len(todo)}] {time.strftime('%H:%M:%S')} {name}, scale {plan.scale:g}", flush=True)
         about: dict[str, Condition] = {"commit": commit, "scale": plan.scale}
         book.note(Figure("run", name, "begun", time.time(), "s", about))
-        begin = time.monotonic()
+        begin, before = time.monotonic(), ProcessorTime.now()
         why = _run_one(name, plan, left_s)
-        took_s = time.monotonic() - begin
-        book.note(Figure("run", name, "failed_after_s" if why else "took_s", took_s, "s", about))
+        took_s, stolen = time.monotonic() - begin, round(ProcessorTime.now().stolen_percent(before), 1)
+        book.note(Figure("run", name, "failed_after_s" if why else "took_s", took_s, "s", about | {"stolen_percent": stolen}))
+        if stolen > STOLEN_PERCENT_MAX:
+            told = f"the host gave {stolen:.0f} % of the processors' time to other machines; --again repeats it"
+            print(f"WARNING: {name}: {told}", file=sys.stderr, flush=True)
         if why:
             failures[name] = f"{why}, after {took_s:.0f} s"
             print(f"FAILED: {name}: {failures[name]}", file=sys.stderr, flush=True)

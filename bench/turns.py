@@ -11,6 +11,7 @@ from pathlib import Path
 from fastzk.bench.load import Address, Result, Workload
 from fastzk.bench.load import run as run_load
 from figures import Book, Condition, Figure
+from processor_time import ProcessorTime
 
 DIRECTORY = Path(__file__).resolve().parents[1] / "build" / "bench"
 SECONDS = 3.0  # of a turn, at scale 1
@@ -46,6 +47,7 @@ class Outcome:
     p50_us: float | None = None
     p99_us: float | None = None
     p999_us: float | None = None
+    stolen_percent: float | None = None  # of the processors' time, by a hypervisor
 
     @staticmethod
     def of(result: Result, what: str) -> "Outcome":
@@ -126,7 +128,9 @@ def in_turns(systems: Mapping[str, Measure], load: Load, pace: Pace) -> Iterator
     for turn in range(1, pace.turns + 1):
         for name, measure in systems.items():
             let_disks_rest(REST_MAX * pace.seconds)
-            yield turn, name, measure(load, pace, turn)
+            before = ProcessorTime.now()
+            outcome = measure(load, pace, turn)
+            yield turn, name, replace(outcome, stolen_percent=ProcessorTime.now().stolen_percent(before))
 
 
 @dataclass(frozen=True)
@@ -138,10 +142,10 @@ class Noter:
     pace: Pace
 
     def note_turns(self, systems: Mapping[str, Measure], load: Load, conditions: Mapping[str, Condition]) -> None:
-        """Measures the systems in turns and notes rate and latencies."""
+        """Measures the systems in turns and notes rate, latencies, and what was stolen meanwhile."""
         about = load.conditions | {"value_bytes": Workload.value_bytes} | dict(conditions)
         for turn, name, outcome in in_turns(systems, load, self.pace):
-            units = {"per_second": "1/s", "p50_us": "us", "p99_us": "us", "p999_us": "us"}
+            units = {"per_second": "1/s", "p50_us": "us", "p99_us": "us", "p999_us": "us", "stolen_percent": "%"}
             for measure, unit in units.items():
                 value = getattr(outcome, measure)
                 if value is not None:

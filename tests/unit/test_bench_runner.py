@@ -2,6 +2,7 @@
 
 Method: the real runner and real processes, on a folder of made-up scenarios: one that works, one that fails, one that hangs."""
 
+import itertools
 from collections import Counter
 from pathlib import Path
 
@@ -9,6 +10,7 @@ import pytest
 
 import runner
 from figures import figures
+from processor_time import ProcessorTime
 from results import load
 
 WORKS = '''"""Works."""
@@ -61,6 +63,17 @@ def test_what_is_done_is_run_again_when_asked_for_and_takes_the_place_of_the_fir
         assert runner.run(runner.Plan(["b_works"], path, scale, is_again=True, folder=folder)) == 0
     assert sum(figure.measure == "begun" for figure in figures(path)) == 2
     assert [series.values for series in load(path).find("b_works")] == [[1.0, 2.0]]
+
+
+def test_a_host_that_takes_processor_time_is_told_and_noted(
+    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    stats = (f"cpu  {3 * ticks} 0 0 0 0 0 0 {ticks} 0 0" for ticks in itertools.count())
+    monkeypatch.setattr(ProcessorTime, "now", lambda: ProcessorTime.of(next(stats)))
+    path = tmp_path / "figures.jsonl"
+    assert runner.run(runner.Plan(["b_works"], path, folder=folder)) == 0
+    assert "WARNING: b_works: the host gave 25 % of the processors' time to other machines" in capfd.readouterr().err
+    assert load(path).runs["b_works"].stolen_percent == 25
 
 
 def test_when_the_minutes_are_over_a_scenario_is_stopped_and_the_rest_left(

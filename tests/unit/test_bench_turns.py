@@ -19,6 +19,7 @@ from fastzk.bench.echo import echoing
 from fastzk.bench.load import Result
 from fastzk.testing.ensemble import processes_of, wait_for
 from figures import Book, Figure, figures
+from processor_time import ProcessorTime
 from scenarios import floors, floors_native, versus
 from support.maven import Unavailable
 from turns import Load, Noter, Outcome, Pace, over_tcp
@@ -27,8 +28,12 @@ SCALE = 0.01
 
 
 def taken(path: Path) -> list[Figure]:
-    """The figures of the book, checked as far as all of them are alike."""
-    found = list(figures(path))
+    """The figures of the book, checked as far as all of them are alike; without what was stolen, which each turn has."""
+    stolen = [figure for figure in figures(path) if figure.measure == "stolen_percent"]
+    found = [figure for figure in figures(path) if figure not in stolen]
+    rates = [figure for figure in found if figure.measure == "per_second"]
+    assert [(one.system, one.conditions, one.turn) for one in stolen] == [(one.system, one.conditions, one.turn) for one in rates]
+    assert all(0 <= figure.value <= 100 for figure in stolen)
     for figure in found:
         assert figure.value > 0, figure
         assert figure.unit == {"per_second": "1/s", "p50_us": "us", "p99_us": "us", "p999_us": "us"}[figure.measure]
@@ -59,6 +64,13 @@ def test_systems_take_turns_and_are_noted_alike(tmp_path: Path) -> None:
     assert measured == {(op, what) for op in ops for what in ("per_second", "p50_us", "p99_us", "p999_us")} | {
         ("90/10", "per_second")
     }
+
+
+def test_stolen_time_is_a_part_of_all_and_guests_do_not_count_twice() -> None:
+    before = ProcessorTime.of("cpu  100 0 100 5000 10 0 5 7 50 0\ncpu0 50 0 50 2500 5 0 2 3 25 0\n")
+    after = ProcessorTime.of("cpu  150 10 130 5020 30 5 20 57 90 0\ncpu0 75 5 65 2510 15 2 9 28 45 0\n")
+    assert (after.stolen_percent(before), after.busy_percent(before)) == (25.0, 80.0)
+    assert before.stolen_percent(before) == 0, "a turn shorter than a tick"
 
 
 def test_a_single_connection_goes_round_the_hosts() -> None:

@@ -142,6 +142,7 @@ def test_the_machine_stands_on_top_of_both(both: Pages) -> None:
         head = page[: page.index("The goals")]
         for told in ("Up 3000", "Linux 6.1", "ext4", "812 µs", "3.11.9", "4.3.5", "17.0.15", "1.5 %", "Apache ZooKeeper 3.9.9"):
             assert told in head
+        assert "Not a quiet machine" not in head
     assert r"2 × Made \| Up 3000" in both.markdown, "a bar in a cell of Markdown"
 
 
@@ -151,11 +152,13 @@ def test_what_was_small_failed_or_is_missing_is_told(tmp_path: Path, capsys: pyt
     with Book(path) as book:
         book.note(Figure("run", "versus", "begun", 0.0, "s", about))
         book.note(Figure("versus", "fastzk", "per_second", 7.0, "1/s", {"op": "other"}))
-        book.note(Figure("run", "versus", "failed_after_s", 3.0, "s", about))
+        book.note(Figure("run", "versus", "failed_after_s", 3.0, "s", about | {"stolen_percent": 31.2}))
+        book.note(Figure("run", "idle", "took_s", 3.0, "s", about | {"scale": 1.0, "stolen_percent": 2.0}))
     found = made(path, tmp_path)
     for page in (found.html, found.markdown):
         assert "versus ran at a smaller scale" in page
         assert "versus did not run to the end" in page
+        assert "to other machines: versus 31 %." in page
         assert plots.PLOTS[0].title in page[page.index("Not measured:") :]
         assert "not described" in page.lower()
     assert "WARNING: no figure for a goal: " + GOALS[0].what in capsys.readouterr().err
