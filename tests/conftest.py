@@ -4,6 +4,7 @@ Rule: real processes are tested on a real file system.  On tmpfs a sync costs no
 a pass there would mean nothing: such a test is skipped, and the summary says why."""
 
 import gc
+import logging
 import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -77,6 +78,29 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_collection_finish() -> None:
     gc.freeze()  # thousands of tests and their modules: each full collection in a test would go through them
+
+
+def _log_settings() -> dict[str, object]:
+    """What decides whether a line of ours is heard; loggers that were never set are left out."""
+    settings: dict[str, object] = {"logging.disable": logging.root.manager.disable, "root": logging.root.level}
+    for name, logger in list(logging.root.manager.loggerDict.items()):
+        if name.startswith("fastzk") and isinstance(logger, logging.Logger) and (logger.level or not logger.propagate):
+            settings[name] = (logger.level, logger.propagate)
+    return settings
+
+
+@pytest.fixture(autouse=True)
+def _log_left_as_found() -> Iterator[None]:
+    """A silenced log fails a later test that waits for a line, and passes one that wants none: whichever the process gets next."""
+    before = _log_settings()
+    yield
+    assert _log_settings() == before, "this test has changed what is logged for those after it: use caplog.set_level"
+
+
+@pytest.fixture
+def quiet_engine(caplog: pytest.LogCaptureFixture) -> None:
+    """Simulated nodes warn of what befalls them; where that is what a test is for, it need not be kept."""
+    caplog.set_level(logging.CRITICAL, "fastzk.engine")
 
 
 @pytest.fixture(scope="session")

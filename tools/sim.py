@@ -111,6 +111,7 @@ def main() -> int:
     # A reader that has seen enough, like head, ends the run quietly.
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     if options.shrink is not None:
+        logging.disable(logging.CRITICAL)
         print(shrink.shrink(options.shrink, options.events, print))
         return 1
     first, _, end = options.seeds.partition(":")

@@ -5,7 +5,6 @@ protocol, and holds every block and every answer against the model (fastzk/testi
 of 5,000 events each instead of 20,000, and more in make thorough; `python tools/sim.py` runs fresh ones.  That the checks can fail
 is shown by the bug zoo: test_world_zoo.py."""
 
-import logging
 import os
 import subprocess
 import sys
@@ -25,11 +24,7 @@ CHUNK = 20
 EVENTS = 5_000
 MORE = [pytest.param(first, marks=pytest.mark.thorough) for first in range(SEEDS_THAT_MEET + CHUNK, SEED_COUNT, CHUNK)]
 
-
-@pytest.fixture(autouse=True)
-def _quiet() -> None:
-    """Nodes warn of what befalls them; here that is what it is for."""
-    logging.getLogger("fastzk.engine").setLevel(logging.CRITICAL)
+pytestmark = pytest.mark.usefixtures("quiet_engine")
 
 
 def past_seeds() -> list[tuple[int, int]]:

@@ -3,7 +3,6 @@
 Method: calm worlds (calm.py) in which a test makes disks slow, or fail, and looks at who leads, who serves, and what is there."""
 
 import errno
-import logging
 from dataclasses import replace
 from random import Random
 
@@ -22,11 +21,7 @@ from support.world.draw import Draw
 
 SLOW_US = 2_500_000
 
-
-@pytest.fixture(autouse=True)
-def _quiet() -> None:
-    """Nodes warn of what befalls them; here that is what it is for."""
-    logging.getLogger("fastzk.engine").setLevel(logging.CRITICAL)
+pytestmark = pytest.mark.usefixtures("quiet_engine")
 
 
 def test_slow_disks_make_slow_writes_and_nothing_else() -> None:

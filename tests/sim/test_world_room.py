@@ -4,8 +4,6 @@ large writes in parts are as one, whatever happens between them.
 Method: calm worlds (calm.py) in which a test fills disks; and whole worlds with their faults, whose trees may hardly grow and whose
 writes mostly go in parts, under the judge of every simulated world."""
 
-import logging
-
 import pytest
 from calm import Calm, applied_index, is_serving
 
@@ -16,11 +14,7 @@ from support.world.world import Simulation
 
 MIB = 1 << 20
 
-
-@pytest.fixture(autouse=True)
-def _quiet() -> None:
-    """Nodes warn of what befalls them; here that is what it is for."""
-    logging.getLogger("fastzk.engine").setLevel(logging.CRITICAL)
+pytestmark = pytest.mark.usefixtures("quiet_engine")
 
 
 def agreed(world: Calm) -> list[tuple[int, bool]]:

@@ -4,7 +4,6 @@ Rule: what must remain is the kind of the violation (its first word), not its ev
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -36,7 +35,6 @@ def failure_of(seed: int, events: int, settings: dict[str, object]) -> str:
 
 def shrink(seed: int, events: int, say: Callable[[str], None]) -> str:
     """The command that runs the smallest world found."""
-    logging.disable(logging.CRITICAL)
     settings: dict[str, object] = {}
     failure = failure_of(seed, events, settings)
     if not failure:
