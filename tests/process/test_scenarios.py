@@ -30,16 +30,17 @@ from writers import Writers
 
 process = pytest.mark.process
 BENCH = Path(__file__).parents[2] / "bench"
+OF_A_TURN = {"per_second", "p50_us", "p99_us", "p999_us", "stolen_percent"}
 MEASURES = {
     "growth": {"wall_ns", "cpu_ns", "p50_us", "p99_us", "p50_ns_per_child", "cpu_ns_per_child"},
     "memory": {"bytes_per_znode", "bytes_per_znode_added", "bytes_per_watch"},
     "restart": {"first_read_s", "cpu_s", "part_s"},
     "failover": {"gap_ms", "gap_p50_ms", "gap_p99_ms", "gap_max_ms", "connections_lost"},
     "endurance": {"elections", "turns_disturbed"},
-    "distances": {"per_second", "p50_us", "p99_us", "p999_us", "gap_ms"},
+    "distances": OF_A_TURN | {"gap_ms"},
     "fanout": {"first_ms", "last_ms"},
     "idle": {"cpu_percent"},
-    "larger": {"per_second", "p50_us", "p99_us", "p999_us", "gap_ms", "back_s", "back_empty_s"},
+    "larger": OF_A_TURN | {"gap_ms", "back_s", "back_empty_s"},
     "neighbours": {"p99_us"},
     "reconnects": {f"{until}_{share}_ms" for until in ("first", "all") for share in ("p50", "p99", "max")}
     | {"cpu_s", "connections"},
