@@ -216,6 +216,27 @@ def test_who_cannot_lead_is_not_asked_to() -> None:
     assert story.peers[1].transfer()
 
 
+def removed_while_it_writes() -> RaftScript:
+    """Leader 1 is about to hear that its removal is committed, and has proposed more since."""
+    story = script("nodes 3", "elect 1", "change 1 2,3 old=1,2,3", "stabilize", "change 1 2,3", "turn 1", "deliver")
+    tell(story, "stabilize 2 3", "propose 1 1 more", "turn 1")
+    return story
+
+
+def test_a_removed_leader_names_the_next_though_nobody_is_level() -> None:
+    story = removed_while_it_writes()
+    story.run("stabilize")
+    assert (story.peers[1].role, story.peers[2].role, story.peers[2].epoch) == (Role.FOLLOWER, Role.LEADER, 2)
+
+
+def test_where_the_one_that_is_named_has_less_the_other_leads_before_a_timeout() -> None:
+    story = removed_while_it_writes()
+    tell(story, "drop to=2", "stabilize")
+    for _ in range(3):
+        tell(story, "tick 3", "stabilize")
+    assert story.peers[3].role is Role.LEADER
+
+
 def test_a_request_to_take_over_counts_in_its_epoch_and_from_its_leader_only() -> None:
     story = script("nodes 3", "elect 1", "elect 2")
     epoch = story.peers[3].epoch

@@ -262,14 +262,16 @@ class Leader:
             self._is_transfer_due = False
 
     def resign(self, outbox: Outbox) -> None:
-        """The last word of a leader that is no voter any more: whoever is level may take over without waiting."""
-        level = [
-            other
+        """The last word of a leader that is no voter any more: the most advanced voter is to ask for votes without waiting.
+
+        Under load nobody is level.  If another one has got more by then, that one refuses, and soon asks itself."""
+        able = {
+            other: progress.match_index
             for other, progress in self.progress.items()
-            if other in self._membership.voters and progress.is_sound and progress.match_index == self._log.last_index
-        ]
-        if level:
-            outbox.append((level[0], TimeoutNow(self._node_id, self.epoch)))
+            if other in self._membership.voters and progress.is_sound
+        }
+        if able:
+            outbox.append((max(able, key=lambda other: able[other]), TimeoutNow(self._node_id, self.epoch)))
 
     def _may_send(self, progress: Progress) -> bool:
         if progress.next_index > self._log.last_index or progress.is_behind or progress.is_paused:
