@@ -266,10 +266,11 @@ def test_the_loss_of_a_leader_is_a_delay_at_the_nodes_that_stay(shared_ensemble:
 @pytest.mark.process
 def test_a_session_that_no_one_speaks_for_expires(shared_ensemble: Ensemble) -> None:
     """The session of a process that was stopped; it finds out when it goes on, says so, and has a new one."""
-    script = "import sys; from fastzk import Client; client = Client(sys.argv[1], timeout=4.0); client.add_listener("
-    script += "lambda state: print(state, flush=True)); client.start(); client.create('/mortal', ephemeral=True); "
-    script += "client.get('/zookeeper', watch=lambda event: print('watch:', event.state.name, flush=True)); "
-    script += "print('made', flush=True); sys.stdin.readline(); client.create('/mortal', ephemeral=True); print('again')"
+    script = "import os, sys; say = lambda line: os.write(1, f'{line}\\n'.encode()); "  # two threads' print() would mix their lines
+    script += "from fastzk import Client; client = Client(sys.argv[1], timeout=4.0); client.add_listener(say); "
+    script += "client.start(); client.create('/mortal', ephemeral=True); "
+    script += "client.get('/zookeeper', watch=lambda event: say(f'watch: {event.state.name}')); "
+    script += "say('made'); sys.stdin.readline(); client.create('/mortal', ephemeral=True); say('again')"
     with Client(shared_ensemble.native_hosts) as client:
         command = [sys.executable, "-c", script, shared_ensemble.native_hosts]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
