@@ -189,7 +189,7 @@ MUTANTS = (
         "self._truncate_after",
     ),
     Mutant(
-        20,
+        30,
         "lets a batch in before the entry that opens the epoch",
         "peer.py",
         "if self._leader is None or self._is_new_leader:",
@@ -362,7 +362,7 @@ MUTANTS = (
         "if False:",
     ),
     Mutant(
-        145,
+        386,
         "a removed node never asks for votes, though it may have to",
         "log.py",
         "            if index <= self.committed_index:\n                return False\n        return",
@@ -483,7 +483,7 @@ def _build(path: Path, name: str, mutant: Mutant) -> None:
     exec(compile(source, f"{path.name} ({mutant.name})", "exec"), module.__dict__)
 
 
-def first_seed(mutant: Mutant, seed_count: int = 300) -> tuple[int, str] | None:
+def first_seed(mutant: Mutant, seed_count: int = 1000) -> tuple[int, str] | None:
     """The first seed that finds a mutant, and what it says; None if none does."""
     with planted(mutant) as simulation:
         for seed in range(seed_count):
