@@ -237,6 +237,14 @@ def test_where_the_one_that_is_named_has_less_the_other_leads_before_a_timeout()
     assert story.peers[3].role is Role.LEADER
 
 
+def test_where_the_one_that_is_named_has_died_another_leads_after_its_timeout() -> None:
+    story = script("nodes 4", "elect 1", "change 1 2,3,4 old=1,2,3,4", "stabilize", "change 1 2,3,4", "turn 1", "deliver")
+    tell(story, "stabilize 2 3 4", "deliver", "turn 1", "crash 2", "stabilize")
+    assert [story.peers[node_id].role for node_id in (1, 3, 4)] == [Role.FOLLOWER] * 3
+    story.run("pass 20")
+    assert {story.peers[3].role, story.peers[4].role} == {Role.LEADER, Role.FOLLOWER}
+
+
 def test_a_request_to_take_over_counts_in_its_epoch_and_from_its_leader_only() -> None:
     story = script("nodes 3", "elect 1", "elect 2")
     epoch = story.peers[3].epoch

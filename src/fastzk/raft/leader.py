@@ -241,18 +241,23 @@ class Leader:
 
     def transfer(self, to: int | None, ticks: int) -> bool:
         """Begins to make `to` the next leader, or the most advanced voter; gives up after so many ticks."""
-        able = {
-            other: progress.match_index
-            for other, progress in self.progress.items()
-            if other in self._membership.voters and progress.is_sound and self._tick - progress.heard_tick <= ticks
-        }
-        if to is None:
-            to = max(able, key=lambda other: able[other], default=None)
+        able = self._successors(ticks)
+        if to is None and able:
+            to = able[0]
         if to not in able or self.transfer_to is not None:
             return False
         self.transfer_to, self._transfer_end_tick = to, self._tick + ticks
         self._is_transfer_due = True
         return True
+
+    def _successors(self, ticks: int) -> list[int]:
+        """The sound voters that were heard of within so many ticks, the most advanced first."""
+        able = {
+            other: progress.match_index
+            for other, progress in self.progress.items()
+            if other in self._membership.voters and progress.is_sound and self._tick - progress.heard_tick <= ticks
+        }
+        return sorted(able, key=able.__getitem__, reverse=True)
 
     def _hand_over(self, to: int, outbox: Outbox) -> None:
         """Tells the next leader, if its log is level, that its time has come; again each tick, for it may be lost."""
@@ -261,17 +266,13 @@ class Leader:
             outbox.append((to, TimeoutNow(self._node_id, self.epoch)))
             self._is_transfer_due = False
 
-    def resign(self, outbox: Outbox) -> None:
+    def resign(self, ticks: int, outbox: Outbox) -> None:
         """The last word of a leader that is no voter any more: the most advanced voter is to ask for votes without waiting.
 
         Under load nobody is level.  If another one has got more by then, that one refuses, and soon asks itself."""
-        able = {
-            other: progress.match_index
-            for other, progress in self.progress.items()
-            if other in self._membership.voters and progress.is_sound
-        }
+        able = self._successors(ticks)
         if able:
-            outbox.append((max(able, key=lambda other: able[other]), TimeoutNow(self._node_id, self.epoch)))
+            outbox.append((able[0], TimeoutNow(self._node_id, self.epoch)))
 
     def _may_send(self, progress: Progress) -> bool:
         if progress.next_index > self._log.last_index or progress.is_behind or progress.is_paused:

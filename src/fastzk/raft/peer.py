@@ -398,7 +398,7 @@ class Peer(Elector):
     def _resign_if_removed(self, leader: Leader) -> None:
         """A leader that its own ensemble no longer names as a voter leads until that is committed."""
         if not self._is_voter and self.membership_index <= self.committed_index:
-            leader.resign(self._outbox)
+            leader.resign(self._election_ticks, self._outbox)
             self._follow(self.epoch, None)
 
     def _leading(self) -> Leader:
