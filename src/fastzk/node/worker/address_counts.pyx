@@ -23,7 +23,7 @@ cdef class Tally:
             raise ValueError(f"no place {place} of {places}")
         self._memory = memory
         self.seed = memory[0]
-        self.first = &memory[HEAD_WORDS]
+        self.first = &memory[<Py_ssize_t>HEAD_WORDS]
         self.place, self.places = place, places
         for i in range(PLACE_WORDS):
             if self.first[self.place * PLACE_WORDS + i]:        # so that untouched pages stay so
