@@ -63,6 +63,14 @@ def place(connect: Callable[..., KazooClient], request: pytest.FixtureRequest) -
     client.delete(path, recursive=True)
 
 
+@pytest.fixture
+def engine() -> Iterator[TinyEngine]:
+    """An engine with one worker."""
+    with tempfile.TemporaryDirectory() as directory, TinyEngine(Path(directory)) as engine:
+        engine.start_worker()
+        yield engine
+
+
 @pytest.fixture(scope="module", params=["worker", pytest.param("node", marks=pytest.mark.process)])
 def native_hosts(request: pytest.FixtureRequest) -> Iterator[tuple[str, str]]:
     """Where a native client and one of ZooKeeper's reach the same server: a real worker under an engine that stores nothing,
@@ -70,7 +78,7 @@ def native_hosts(request: pytest.FixtureRequest) -> Iterator[tuple[str, str]]:
     if request.param == "worker":
         with tempfile.TemporaryDirectory() as directory, TinyEngine(Path(directory)) as engine:
             engine.start_worker()
-            yield engine.native_address.removeprefix("tcp://"), "{}:{}".format(*engine.tcp_address)
+            yield engine.native_host, "{}:{}".format(*engine.tcp_address)
     else:
         with Ensemble(1, request.getfixturevalue("disk")) as nodes:
             yield nodes.native_hosts, nodes.zk_hosts

@@ -41,7 +41,7 @@ def servers(request: pytest.FixtureRequest) -> Iterator[list[tuple[str, int]]]:
         with tempfile.TemporaryDirectory() as directory, TinyEngine(Path(directory), places=2) as engine:
             engine.start_worker(1, 0)
             engine.start_worker(2, 1)
-            host, _, port = engine.native_address.removeprefix("tcp://").rpartition(":")
+            host, _, port = engine.native_host.rpartition(":")
             yield [(host, int(port))]
     else:
         yield [node.native for node in request.getfixturevalue("shared_ensemble").nodes]

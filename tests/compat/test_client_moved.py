@@ -41,7 +41,7 @@ def crowded() -> Iterator[TinyEngine]:
 
 def believe(engine: TinyEngine) -> None:
     """Tells the workers of a crowd here and an empty node elsewhere."""
-    address = engine.native_address.removeprefix("tcp://")
+    address = engine.native_host
     config = NodeConfig(1, {}, Address("h", 1), Address("h", 2), Path(), PLACES)
     for place in range(PLACES):
         engine.stats.counters[place * SLOT_COUNTERS + WORKER_NAMES.index("connections")] += CROWD
@@ -56,7 +56,7 @@ def test_a_client_that_works_is_moved_again_and_again(crowded: TinyEngine) -> No
     states: list[ClientState] = []
     events: list[WatchedEvent] = []
     is_enough = threading.Event()
-    with Client(crowded.native_address.removeprefix("tcp://"), timeout=20.0) as client:
+    with Client(crowded.native_host, timeout=20.0) as client:
         client.create("/counter")
         client.exists("/done", watch=events.append)
         client.add_listener(states.append)

@@ -37,7 +37,7 @@ def engine() -> Iterator[TinyEngine]:
 @pytest.fixture
 def client(engine: TinyEngine, request: pytest.FixtureRequest) -> Iterator[Client]:
     """A client in a tree of the test's own."""
-    with Client(f"{engine.native_address.removeprefix('tcp://')}/{request.node.name}", timeout=SESSION_S) as client:
+    with Client(f"{engine.native_host}/{request.node.name}", timeout=SESSION_S) as client:
         assert client.server_info().timeout == SESSION_S
         client.ensure_path("/")
         yield client

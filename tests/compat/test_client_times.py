@@ -5,12 +5,10 @@ Method: a real worker, which is stopped with a signal; threads are counted."""
 
 import asyncio
 import gc
-import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
-from pathlib import Path
 
 import pytest
 
@@ -25,18 +23,6 @@ from support.engine import TinyEngine
 WAIT_S = 20.0
 
 
-@pytest.fixture
-def engine() -> Iterator[TinyEngine]:
-    """An engine with one worker."""
-    with tempfile.TemporaryDirectory() as directory, TinyEngine(Path(directory)) as engine:
-        engine.start_worker()
-        yield engine
-
-
-def native(engine: TinyEngine) -> str:
-    return engine.native_address.removeprefix("tcp://")
-
-
 def test_so_long_a_start_waits() -> None:
     client = Client("127.0.0.1:1", connect_timeout=0.2)
     for start in (client.start, client.__enter__, client.restart):
@@ -45,7 +31,7 @@ def test_so_long_a_start_waits() -> None:
 
 
 def test_a_call_waits_for_so_long(engine: TinyEngine) -> None:
-    with Client(native(engine), timeout=20.0) as client:
+    with Client(engine.native_host, timeout=20.0) as client:
         client.create("/a/b", makepath=True)
         worker = engine._workers[0]
         worker.send_signal(19)
@@ -75,7 +61,7 @@ def test_a_call_waits_for_so_long(engine: TinyEngine) -> None:
 
 def test_a_task_waits_for_so_long(engine: TinyEngine) -> None:
     async def story() -> None:
-        async with AsyncClient(native(engine), timeout=20.0) as client:
+        async with AsyncClient(engine.native_host, timeout=20.0) as client:
             assert (await client.get("/", timeout=WAIT_S))[0] == b""
             engine._workers[0].send_signal(19)
             try:
@@ -96,7 +82,7 @@ def test_a_client_that_is_forgotten_ends(engine: TinyEngine) -> None:
     threads = threading.active_count()
 
     def live() -> None:
-        client = Client(native(engine))
+        client = Client(engine.native_host)
         client.add_listener(lambda state: None)
         client.start()
         client.create("/e", ephemeral=True)
@@ -106,7 +92,7 @@ def test_a_client_that_is_forgotten_ends(engine: TinyEngine) -> None:
         live()
         wait_for(lambda: not other.exists("/e"), WAIT_S, "its ephemeral znode to go")
 
-    with Client(native(engine)) as other, pytest.warns(ResourceWarning, match="<Client .*CONNECTED.* was forgotten"):
+    with Client(engine.native_host) as other, pytest.warns(ResourceWarning, match="<Client .*CONNECTED.* was forgotten"):
         live_beside(other)
     wait_for(lambda: threading.active_count() <= threads, WAIT_S, "its threads to end")
 
@@ -115,7 +101,7 @@ def test_a_client_that_was_refused_and_forgotten_ends(engine: TinyEngine) -> Non
     threads = threading.active_count()
 
     def live() -> None:
-        client = Client(native(engine))
+        client = Client(engine.native_host)
         client.start()
         with pytest.raises(AuthFailedError):
             client.add_auth("none", "x")
@@ -143,7 +129,7 @@ def test_a_function_that_keeps_the_others_waiting_is_named(
     def lingers(settings: Settings) -> None:
         done.wait(0.3 if settings.values else 0)
 
-    with Client(native(engine), timeout=4.0) as client:
+    with Client(engine.native_host, timeout=4.0) as client:
         config = Configuration(client, "/config")
         config.watch(lingers)
         config.update(port=1)

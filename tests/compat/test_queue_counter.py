@@ -198,7 +198,7 @@ def test_an_item_is_not_kept_by_a_reservation_that_nobody_heard_of(tmp_path: Pat
     """The reservation is made, and no server can be reached for as long as the client waits for its answer."""
     with TinyEngine(tmp_path, tick_time_ms=500) as engine:
         engine.start_worker()
-        with Client(engine.native_address.removeprefix("tcp://"), timeout=1.0) as client:
+        with Client(engine.native_host, timeout=1.0) as client:
             queue = LockingQueue(client, "/queue")
             queue.put(b"x")
             assert queue.get(timeout=0) == b"x"

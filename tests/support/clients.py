@@ -1,12 +1,14 @@
 """Clients that outlive kills, for tests and the demonstration: a kazoo that tries again at once and for ever, and fastzk's own."""
 
 import contextlib
+import queue
 from collections.abc import Iterator
 
 from kazoo.client import KazooClient
 from kazoo.retry import KazooRetry
 
 from fastzk import Client
+from fastzk.defs import ClientState
 
 
 @contextlib.contextmanager
@@ -32,3 +34,14 @@ def native_client(hosts: str, session_s: float) -> Iterator[Client]:
     finally:
         client.stop()
         client.close()
+
+
+class States:
+    """A listener that can be waited for."""
+
+    def __init__(self, client: Client) -> None:
+        self._queue: queue.Queue[ClientState] = queue.Queue()
+        client.add_listener(self._queue.put)
+
+    def next(self, timeout_s: float = 20.0) -> ClientState:
+        return self._queue.get(timeout=timeout_s)

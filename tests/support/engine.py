@@ -46,7 +46,8 @@ class TinyEngine:
         self.tcp = listen(Address("127.0.0.1", 0), "test")
         self.native = listen(Address("127.0.0.1", 0), "test")
         self.tcp_address: tuple[str, int] = self.tcp.getsockname()
-        self.native_address = "tcp://{}:{}".format(*self.native.getsockname())
+        self.native_host = "{}:{}".format(*self.native.getsockname())
+        self.native_address = f"tcp://{self.native_host}"
         self.rings = SharedRings.create(places)
         self.arena_fd = create_shared("test-arena", ARENA_BYTES + HUGE_PAGE)
         self.stats_fd = create_shared("test-stats", STATS_BYTES)

@@ -13,11 +13,20 @@ from hypothesis import strategies as st
 
 from fastzk.client.hosts import Address, HostRing, members_in, parse_hosts
 from fastzk.client.results import AsyncResult, when_all
-from fastzk.client.retry import Backoff
+from fastzk.client.retry import Backoff, Retry
 from fastzk.client.watches import WatchKind, WatchTable
 from fastzk.data import WatchedEvent
 from fastzk.defs import NATIVE_PORT, EventType, WatcherType
-from fastzk.errors import ClientTimeoutError, ConfigurationError, InvalidPathError, NoNodeError
+from fastzk.errors import (
+    AnswerLostError,
+    ClientTimeoutError,
+    ConfigurationError,
+    ConnectionLoss,
+    InvalidPathError,
+    NoNodeError,
+    RetryFailedError,
+    SessionExpiredError,
+)
 
 # ---- hosts
 
@@ -131,6 +140,33 @@ def test_pauses_double_up_to_the_longest_and_are_jittered() -> None:
     assert backoff.next_s() <= 0.1
     pauses = {Backoff(0.1, 1.0, Random(seed)).next_s() for seed in range(50)}
     assert len(pauses) == 50
+
+
+def test_retry_repeats_what_failed_for_want_of_a_connection() -> None:
+    pauses: list[float] = []
+    errors: list[Exception] = [ConnectionLoss(), SessionExpiredError()]
+
+    def call(value: int) -> int:
+        if errors:
+            raise errors.pop(0)
+        return value
+
+    retry = Retry(max_tries=-1, delay=1.0, sleep=pauses.append)
+    assert retry(call, 7) == 7
+    assert len(pauses) == 2
+    assert 0.5 <= pauses[0] <= 1.0 <= pauses[1] <= 2.0
+    errors = [ConnectionLoss()] * 3
+    with pytest.raises(RetryFailedError):
+        Retry(max_tries=3, sleep=pauses.append)(call, 7)
+    errors = [SessionExpiredError()]
+    with pytest.raises(SessionExpiredError):
+        Retry(max_tries=3, ignore_expire=False)(call, 7)
+    errors = [ConnectionLoss()]
+    with pytest.raises(RetryFailedError):
+        Retry(max_tries=-1, delay=1.0, deadline=0.1)(call, 7)
+    errors = [AnswerLostError("/a")]
+    with pytest.raises(AnswerLostError):
+        Retry(max_tries=-1, sleep=pauses.append)(call, 7)
 
 
 # ---- watches
