@@ -237,6 +237,24 @@ def test_a_file_of_another_node_is_named(name: str) -> None:
     told(made, "node 3, not of node 2")
 
 
+@pytest.mark.parametrize("name", ["identity", "vote", "soundness", "members", "history"])
+@pytest.mark.parametrize("content", [b"", b"something else\n"])
+def test_damage_is_met_alike_where_the_members_are_no_longer_those_of_the_command_line(name: str, content: bytes) -> None:
+    """As on each node once they have been changed."""
+
+    def outcome(given: bytes) -> object:
+        made = make(0)
+        made.disk.put(f"{DIRECTORY}/{name}", content)
+        try:
+            members = identify(made.disk, DIRECTORY, NODE_ID, [1, 2, 3], given, 1).members
+        except IdentityError as refused:
+            return str(refused)
+        found = made.recover()
+        return members, found.soundness.state, found.notes
+
+    assert outcome(b"other members") == outcome(MEMBERS)
+
+
 def test_files_that_changed_places_are_named() -> None:
     original = make(0)
     for folder in (LOG, SNAPSHOTS):

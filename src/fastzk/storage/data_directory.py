@@ -206,8 +206,7 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
     given, identity.members = identity.members, stored
     if _VERSIONS.sub(b"", stored.partition(b"directory ")[0]) == _VERSIONS.sub(b"", given):
         return
-    soundness = SoundnessFile(disk, path, node_id, identity.uid).load()
-    if has_others and soundness is not None and soundness.state is SoundState.NEW and not soundness.base_index:
+    if has_others and _is_unfounded(SoundnessFile(disk, path, node_id, identity.uid)):
         file.save(given)
         identity.members = given
         identity.notes.append(f"{path}: no ensemble was founded yet, so --peers is taken as it is now")
@@ -216,6 +215,15 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
             f"{path}: has been in use, so --peers, which counts only at the first use, is passed over where it differs from "
             f"{file.path}; members change by reconfig"
         )
+
+
+def _is_unfounded(file: SoundnessFile) -> bool:
+    """Whether a directory is known to have no past, neither of an ensemble nor of a backup."""
+    try:
+        soundness = file.load()
+    except TextDamaged:
+        return False  # recovery says what it is
+    return soundness is not None and soundness.state is SoundState.NEW and not soundness.base_index
 
 
 _MEMBERS_ADVICE = (
