@@ -261,8 +261,8 @@ class NodeCore:
         return self.rejoining.present(str(client_address(self._config) or ""), str(address or ""), self._silence.told, room)
 
     def _led(self) -> list[int]:
-        """The nodes that this one leads."""
-        return [each for each in self.peer.membership.ids if each != self._config.node_id] if self.is_leader else []
+        """The nodes that this one leads; a removed one, too, while it is sent heartbeats, by which it would go on serving."""
+        return list(self.peer.matched()) if self.is_leader else []
 
     def on_node_message(self, sender: int, message: EnsembleMessage) -> None:
         """Another node said something.  Raises ProtocolError, and changes nothing, if no correct node says it."""
