@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import FIRST_COMPLETED, ProcessPoolExecutor, wait
 from functools import partial
 from itertools import count, islice, takewhile
+from operator import attrgetter
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "src"))
@@ -28,40 +29,37 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "src"))
 from support import simulation as raft
 from support.endless import PROCESSOR_S_MAX, ended_after
 from support.world import shrink, world
-from support.world.draw import HARDSHIPS, Draw, only
+from support.world.draw import HARDSHIPS, Draw, changed, options_of
 
 PROGRESS_S = 10.0
 # seed, digest or "", events, committed entries, what happened how often, failure or ""
 Outcome = tuple[int, str, int, int, dict[str, int], str]
 
 
-def change_of(settings: Iterable[str]) -> Callable[[Draw], None] | None:
-    """What --set asks for."""
-    wanted = [text.partition("=")[::2] for text in settings]
-    if not wanted:
-        return None
-
-    def change(draw: Draw) -> None:
-        for name, value in wanted:
-            assert hasattr(draw, name), f"--set {name}: a world has no such field"
-            setattr(draw, name, ast.literal_eval(value))
-
-    return change
+def setting_of(text: str) -> tuple[str, object]:
+    """What one --set asks for."""
+    name, _, value = text.partition("=")
+    try:
+        attrgetter(name)(Draw())
+        return name, ast.literal_eval(value)
+    except AttributeError:
+        raise argparse.ArgumentTypeError(f"a world has no field {name!r}: see tests/support/world/draw.py") from None
+    except (ValueError, SyntaxError):
+        raise argparse.ArgumentTypeError(f"{value!r} is no value as Python writes them, such as 0.5 or True") from None
 
 
 def run_nodes(
-    seed: int, events: int, settings: tuple[str, ...], hardship: str = "", printer: Callable[[str], None] | None = None
+    seed: int, events: int, hardship: str, settings: dict[str, object], printer: Callable[[str], None] | None = None
 ) -> Outcome:
     """One seed of whole nodes."""
     logging.disable(logging.CRITICAL)
-    change = only(hardship, seed) if hardship else change_of(settings)
-    simulation = world.Simulation(seed, printer, events=events, change=change)
+    simulation = world.Simulation(seed, printer, events=events, change=changed(seed, hardship, settings))
     digest, failure = "", ""
     try:
         with ended_after(PROCESSOR_S_MAX * max(1.0, events / world.EVENTS)):
             digest = simulation.run()
     except world.SimulationFailed as failed:
-        failure = str(failed)
+        failure = f"{failed}{options_of(hardship, settings)}"  # its last line is the command that shows it again
     counts = {**simulation.judge.counts, **simulation.counts}
     return seed, digest, simulation.events, simulation.judge.last_index, counts, failure
 
@@ -102,7 +100,9 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=1, help="processes")
     parser.add_argument("--minutes", type=float, default=0.0, help="stop after so long")
     parser.add_argument("--events", type=int, default=world.EVENTS, help="of each seed, before it is healed")
-    parser.add_argument("--set", action="append", default=[], metavar="FIELD=VALUE", help="of the world, whatever is drawn")
+    parser.add_argument(
+        "--set", action="append", default=[], type=setting_of, metavar="FIELD=VALUE", help="of the world, whatever is drawn"
+    )
     parser.add_argument("--hardship", choices=HARDSHIPS, default="", help="worlds in which nothing else lasts")
     parser.add_argument("--trace", action="store_true", help="print what happens")
     parser.add_argument("--digests", action="store_true", help="print the digest of each seed's trace")
@@ -112,7 +112,7 @@ def main() -> int:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     if options.shrink is not None:
         logging.disable(logging.CRITICAL)
-        print(shrink.shrink(options.shrink, options.events, print))
+        print(shrink.shrink(options.shrink, options.events, options.hardship, dict(options.set), print))
         return 1
     first, _, end = options.seeds.partition(":")
     seeds: Iterable[int] = range(int(first), int(end)) if end else count(int(first))
@@ -124,7 +124,7 @@ def main() -> int:
     run: Callable[..., Outcome] = (
         run_raft
         if options.raft
-        else partial(run_nodes, events=options.events, settings=tuple(options.set), hardship=options.hardship)
+        else partial(run_nodes, events=options.events, hardship=options.hardship, settings=dict(options.set))
     )
     if printer is not None:
         run = partial(run, printer=printer)

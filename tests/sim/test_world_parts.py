@@ -164,14 +164,14 @@ def test_a_node_that_is_not_heard_sends_its_clients_to_others_in_time(led: tuple
 def test_a_world_is_shrunk_to_what_breaks_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """Every fault that the failure does not need is turned off, and the run is cut short."""
 
-    def failure_of(seed: int, events: int, settings: dict[str, object]) -> str:
+    def failure_of(seed: int, events: int, hardship: str, settings: dict[str, object]) -> str:
         crashes = settings.get("crash") != 0.0
-        return f"seed {seed}: Violation: C1: broken\n" if crashes and events >= 3_000 else ""
+        return f"seed {seed}: Violation: C1: broken\n--events {events} {settings}" if crashes and events >= 3_000 else ""
 
     monkeypatch.setattr(shrink, "failure_of", failure_of)
     seed = next(seed for seed in range(100) if Simulation(seed).draw.crash and Simulation(seed).draw.partition)
-    found = shrink.shrink(seed, 20_000, lambda line: None)
-    assert "partition=0.0" in found
-    assert "crash=" not in found.replace("crash_", "")
+    found = shrink.shrink(seed, 20_000, "", {}, lambda line: None)
+    assert "'partition': 0.0" in found
+    assert "'crash'" not in found
     assert "--events" in found
     assert 3_000 <= int(found.split("--events ")[1].split()[0]) <= 3_600

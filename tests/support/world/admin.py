@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from fastzk.node.security.credentials import digest_of
 from support.world import frames
 from support.world.clients import Client
+from support.world.draw import STAYING
 from support.world.frames import RECONFIG
 
 if TYPE_CHECKING:
@@ -37,10 +38,10 @@ class Admin(Client):
             self._is_proven = True
             self._prove()
             return
-        if self._random.random() > self.world.draw.reconfig:
+        node_ids = list(self.world.hosts)[STAYING if self.world.draw.has_losses else 0 :]
+        if self._random.random() > self.world.draw.reconfig or not node_ids:
             self._ping_if_due(now_us)
             return
-        node_ids = list(self.world.hosts)
         node_id = node_ids[self._random.randrange(len(node_ids))]
         if self._random.random() < 0.5:
             body = frames.reconfig(None, b"%d" % node_id, -1)

@@ -5,7 +5,8 @@ nothing interferes (an expiry that comes too early) is seen, too.  Rates are cha
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import shlex
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from random import Random
@@ -19,6 +20,9 @@ from support.network import NetworkFaults
 
 # What tools/sim.py --shrink may turn off, one after the other: the field's name and the value that is "off".
 FAULTS: tuple[tuple[str, object], ...] = (
+    ("network.loss", 0.0),
+    ("network.repeat", 0.0),
+    ("network.reorder", 0.0),
     ("crash", 0.0),
     ("crash_all", 0.0),
     ("crash_at_disk", 0.0),
@@ -64,6 +68,8 @@ FAULTS: tuple[tuple[str, object], ...] = (
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
 HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved")
+# Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
+STAYING = 3
 
 
 @dataclass(slots=True)
@@ -145,6 +151,11 @@ class Draw:
         """Whether sessions may only expire because their clients are silent."""
         return not (self.network.loss or self.network.reorder or self.network.repeat)
 
+    @property
+    def has_losses(self) -> bool:
+        """Whether a node may lose what it had synced."""
+        return any((self.wipe, self.bit_flip, self.lagging_copy, self.lagging_rot, self.twin, self.old_copy, self.overtaking))
+
 
 def draw_world(random: Random) -> Draw:
     """The world of a seed."""
@@ -196,9 +207,9 @@ def draw_world(random: Random) -> Draw:
     if not is_calm:
         _draw_faults(drawn, random)
     if drawn.voters >= 3 and random.random() < 0.25:
-        # Which disks may be lost is counted for the members of the beginning: here none are.
         drawn.reconfig = random.uniform(0.01, 0.1)
-        drawn.wipe = drawn.bit_flip = 0.0
+        if drawn.voters == STAYING:  # with losses none of them could be changed
+            drawn.wipe = drawn.bit_flip = 0.0
     if not is_calm and random.random() < 0.3:
         return _draw_hardships(random)
     return drawn
@@ -213,6 +224,27 @@ def only(hardship: str, seed: int) -> Callable[[Draw], None]:
             setattr(draw, name, getattr(drawn, name))
 
     return change
+
+
+def changed(seed: int, hardship: str, settings: Mapping[str, object]) -> Callable[[Draw], None]:
+    """Makes a world that of a hardship, if one is named, and then sets these fields of it, or of a part: `network.loss`."""
+
+    def change(draw: Draw) -> None:
+        if hardship:
+            only(hardship, seed)(draw)
+        for name, value in settings.items():
+            part, _, last = name.rpartition(".")
+            setattr(getattr(draw, part) if part else draw, last, value)
+
+    return change
+
+
+def options_of(hardship: str, settings: Mapping[str, object]) -> str:
+    """The same, as words for tools/sim.py, each behind a space."""
+    words = ["--hardship", hardship] if hardship else []
+    for name, value in settings.items():
+        words += ["--set", f"{name}={value!r}"]
+    return "".join(f" {shlex.quote(word)}" for word in words)
 
 
 def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:

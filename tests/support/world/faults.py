@@ -10,6 +10,7 @@ from collections.abc import Callable
 from random import Random
 from typing import TYPE_CHECKING
 
+from support.world.draw import STAYING
 from support.world.hardships import Hardships
 
 if TYPE_CHECKING:
@@ -147,7 +148,8 @@ class Nemesis:
         voters = world.draw.voters
         lossy = {*world.lossy, *world.never_sound(), host.node_id}
         is_one = host.node_id not in world.twins
-        return is_one and host.node_id <= voters and 2 * len(lossy) < voters and world.leader() is not None
+        fewest = min(voters, STAYING) if world.draw.reconfig else voters
+        return is_one and host.node_id <= voters and 2 * len(lossy) < fewest and world.leader() is not None
 
     def _wipe(self) -> None:
         host = self.any()

@@ -24,6 +24,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.reads import answer
 from fastzk.config import Address
 from fastzk.node.engine import snapshots
+from fastzk.raft.membership import Membership
 from fastzk.raft.messages import AppendReply, Range, Synced
 from fastzk.state.log_clock import STEADY_MS
 from support.checkers import ensure
@@ -38,6 +39,7 @@ from support.world.frames import EXISTS, GET_CHILDREN2, GET_DATA, SET_DATA, set_
 from support.world.hardships import NOTICED_US
 from support.world.judge import CLOSE_SESSION, Judge
 from support.world.node import Envelope, Host
+from support.world.quorums import Quorums
 from support.world.tough_host import ToughHost
 from support.world.vigil import Vigil
 
@@ -91,6 +93,7 @@ class Simulation:
         node_ids = range(1, self.draw.voters + (self.draw.observers if self.draw.voters > 1 else 0) + 1)
         # Voters that have lost something and have not made it good yet.
         self.lossy: set[int] = set()
+        self._quorums = Quorums(Membership(tuple(node_ids[: self.draw.voters])))
         # A node that has lost something may not know it before.
         self.unnoticed_us: dict[int, int] = {}
         # When a leader was last the only voter, and when the newest one began.
@@ -198,9 +201,7 @@ class Simulation:
 
     def _await(self, end_us: int, what: str, holds: Callable[[], bool]) -> None:
         while not holds():
-            ensure(
-                self.heap.now_us < end_us, "C15", f"not within {(end_us - self.heap.now_us) // 1000} ms: {what}: {self._standing()}"
-            )
+            ensure(self.heap.now_us < end_us, "C15", f"not in time after the healing: {what}: {self._standing()}")
             self.heap.run_until(self.heap.now_us + STEP_US)
 
     def _standing(self) -> str:
@@ -213,11 +214,13 @@ class Simulation:
                 peer, applied = core.peer, core.machine.applied_index
                 words.append(
                     f"{host.node_id} {peer.role.value} of {peer.leader_id} in {peer.epoch}, has {peer.last_index}, synced "
-                    f"{peer.synced_index}, committed {peer.committed_index}, applied {applied}"
+                    f"{peer.synced_index}, committed {peer.committed_index}, applied {applied}, "
+                    f"{'sound' if peer.is_sound else 'not sound'}, voters {peer.membership.voters}"
+                    + (f" after {peer.membership.old_voters}" if peer.membership.is_joint else "")
                 )
         for client in self.clients:
             if not client.is_open or client.is_waiting:
-                words.append(f"client {client.number}: {client}")
+                words.append(f"client {client.number} {'waits for an answer' if client.is_open else 'is not connected'}")
         return "; ".join(words)
 
     def _is_agreed(self) -> bool:
@@ -403,17 +406,17 @@ class Simulation:
 
     def _check_durable(self, host: Host, batch: Range) -> None:
         """What is committed is on the disks of a quorum (Z2)."""
-        if self.draw.reconfig:
-            return  # whose disks count changes with the log
-        voters = self.draw.voters
-        holders = [
-            other.node_id
-            for other in (*self.hosts.values(), *self.twins.values())
-            if other.node_id <= voters and other.has_synced(batch)
-        ]
+        self._note_membership(host)
+        if batch.membership is not None:
+            self._quorums.applied(batch.last_index, batch.membership)
+        holders = [other.node_id for other in (*self.hosts.values(), *self.twins.values()) if other.has_synced(batch)]
         what = f"node {host.node_id} applies {batch.last_index} of {batch.epoch}, which only the disks of {holders} hold"
         # Who has lost its disk since it acknowledged counts for nothing until it holds all of it again.
-        ensure(2 * len({*holders, *self.lossy}) > voters, "Z2", what)
+        ensure(self._quorums.is_quorum({*holders, *self.lossy}), "Z2", what)
+
+    def _note_membership(self, host: Host) -> None:
+        if self.draw.reconfig and host.core is not None and host.core.is_leader:
+            self._quorums.led(host.core.peer.membership_index, host.core.peer.membership)
 
     def _check_time(self) -> None:
         """The log's time is right again soon after the clocks are."""
@@ -469,6 +472,7 @@ class Simulation:
         is_kept = peer.epoch >= known or host.node_id in self.lossy
         ensure(is_kept, "Z1", f"node {host.node_id} falls from epoch {known} to {peer.epoch}")
         self._epochs[host.uid] = peer.epoch
+        self._note_membership(host)
         is_known = host.node_id not in self.twins
         if host.node_id in self.unnoticed_us:  # nothing is heard, or said, by who stands still
             if any(each.slow_us for each in self.hosts.values()):  # nor by who saves one vote after the other

@@ -1,0 +1,67 @@
+"""Goal: whole nodes keep their promises while the members change and something else goes wrong, too.
+
+Method: worlds in which the operator is busy, with lost disks or one thing that lasts; and what those have found, told directly."""
+
+import pytest
+from calm import is_serving
+
+from fastzk.raft.membership import Membership
+from fastzk.raft.settings import Limits
+from support.world import frames
+from support.world.draw import Draw, changed
+from support.world.quorums import Quorums
+from support.world.world import Simulation
+
+EVENTS = 5_000
+BUSY = {"reconfig": 0.4, "voters": 3, "observers": 2}
+
+pytestmark = pytest.mark.usefixtures("quiet_engine")
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.thorough) for seed in range(2, 6))])
+def test_disks_are_lost_while_members_change(seed: int) -> None:
+    simulation = Simulation(seed, events=EVENTS, change=changed(seed, "overtaking", {**BUSY, "wipe": 0.3, "bit_flip": 0.4}))
+    simulation.run()
+    assert simulation.judge.counts["members changed"] > 0
+    assert simulation.counts["made good"] > 0
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("hardship", ["mute", "deaf", "outlived", "heard_late", "twin", "old_copy", "slow_disk"])
+def test_something_lasts_while_members_change(hardship: str) -> None:
+    Simulation(0, events=EVENTS, change=changed(0, hardship, BUSY)).run()
+
+
+def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_removed() -> None:
+    """It never gets as far as its removal, so its leader goes on speaking to it; and nobody hears that its clients live."""
+    little = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)  # is on its way, as behind many writes
+    calm = Draw(clients=1, reconfig=1e-9, peer_limits=little)  # one who writes, and an operator who does nothing by himself
+    world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
+    for host in world.hosts.values():
+        host.start()
+    world.heap.run_until(5_000_000)
+    leader, admin = world.leader(), world.clients[-1]
+    mute = next(host for host in world.hosts.values() if host not in (leader, admin.host))
+    for other in world.hosts:
+        world.block(mute.node_id, other, 60_000_000)
+    world.heap.run_until(5_300_000)
+    admin.ask(frames.RECONFIG, b"", frames.reconfig(None, b"%d" % mute.node_id, -1))
+    world.heap.run_until(6_000_000)
+    assert mute.node_id not in leader.core.peer.membership.ids
+    assert is_serving(mute)
+    world.heap.run_until(7_700_000)
+    assert not is_serving(mute), "a member that is not heard ends after 2.5 s; this one did after 5"
+
+
+def test_a_block_must_be_held_by_a_quorum_that_may_have_committed_it() -> None:
+    quorums = Quorums(Membership((1, 2, 3)))
+    assert [quorums.is_quorum(holders) for holders in ({1, 2}, {1, 4, 5})] == [True, False]
+    joint = Membership((3, 4, 5), old_voters=(1, 2, 3))
+    quorums.led(7, joint)
+    assert quorums.is_quorum({1, 2}), "a block before the change"
+    quorums.applied(7, joint)
+    assert [quorums.is_quorum(holders) for holders in ({1, 2}, {4, 5}, {1, 3, 4})] == [False, False, True]
+    quorums.led(0, Membership((1, 2, 3)))
+    assert not quorums.is_quorum({1, 2}), "by a leader that has been outlived"
+    quorums.led(8, Membership((3, 4, 5)))
+    assert quorums.is_quorum({4, 5})
