@@ -2,6 +2,7 @@
 
 Method: each is run as people run it, with little time and short seeds."""
 
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -26,6 +27,23 @@ def test_endless_seeds_end_with_their_time(jobs: str) -> None:
     count, *_, verdict = done.stdout.splitlines()[-1].split(",")
     assert int(count.removesuffix(" seeds")) > 0
     assert verdict == " none failed"
+
+
+def test_the_last_line_of_a_failure_shows_it_again() -> None:
+    """Here of a world whose clients are too far away to be answered in time."""
+    failed = run("tools/sim.py", "--seeds", "1:2", "--events", "300", "--hardship", "deaf", "--set", "client_delay_us=1000000000")
+    assert failed.returncode == 1, failed.stdout + failed.stderr
+    first, *_, last = failed.stdout.splitlines()
+    again = run(*shlex.split(last.removeprefix("replay: python ")))
+    assert first in again.stdout.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("setting", "said"), [("crashes=0.0", "a world has no field 'crashes'"), ("crash=off", "'off' is no value")]
+)
+def test_a_setting_that_is_none_is_named(setting: str, said: str) -> None:
+    done = run("tools/sim.py", "--seed", "1", "--set", setting)
+    assert (done.returncode, said in done.stderr) == (2, True), done.stderr
 
 
 def test_a_seed_that_uses_more_than_its_time_fails_and_is_named() -> None:

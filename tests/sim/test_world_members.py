@@ -32,6 +32,12 @@ def test_something_lasts_while_members_change(hardship: str) -> None:
     Simulation(0, events=EVENTS, change=changed(0, hardship, BUSY)).run()
 
 
+@pytest.mark.thorough
+def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
+    """Two of three were cut off just before; they had been four."""
+    Simulation(530600008, events=8_000, change=changed(530600008, "twin", {"reconfig": 0.4, "voters": 5})).run()
+
+
 def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_removed() -> None:
     """It never gets as far as its removal, so its leader goes on speaking to it; and nobody hears that its clients live."""
     little = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)  # is on its way, as behind many writes

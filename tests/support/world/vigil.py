@@ -128,9 +128,12 @@ class Vigil:
         )
 
     def _circle(self, able: list[ToughHost], size: int) -> tuple[int, ...]:
-        """As many nodes as decide, all of which reach each other; empty if there are none."""
+        """As many nodes as decide, all of which reach each other; empty if there are none.
+
+        One of them must know that the last change is over: until then it needs a majority of the old voters, too."""
+        joint = {host.node_id for host in able if host.core is not None and host.core.peer.membership.is_joint}
         for circle in combinations([host.node_id for host in able], size):
-            if all(self._is_mutual(one, other) for one, other in combinations(circle, 2)):
+            if not joint.issuperset(circle) and all(self._is_mutual(one, other) for one, other in combinations(circle, 2)):
                 return circle
         return ()
 
