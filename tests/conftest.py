@@ -31,6 +31,10 @@ settings.register_profile("untraced", phases=[phase for phase in Phase if phase 
 settings.load_profile("untraced")
 
 
+# Python looks for cycles after each 700 new objects: a thirtieth of the tests' time.
+gc.set_threshold(20_000)
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--hosts", help="judge these servers of ZooKeeper's protocol in tests/compat, and not fastzk")
 
