@@ -14,6 +14,15 @@ from support.world.world import Simulation
 
 EVENTS = 5_000
 BUSY = {"reconfig": 0.4, "voters": 3, "observers": 2}
+COUNTED_AS = {
+    "mute": "mute",
+    "deaf": "deaf",
+    "outlived": "outlived",
+    "heard_late": "heard late",
+    "twin": "number used twice",
+    "old_copy": "old copy",
+    "slow_disk": "disk slow for long",
+}
 
 pytestmark = pytest.mark.usefixtures("quiet_engine")
 
@@ -27,15 +36,22 @@ def test_disks_are_lost_while_members_change(seed: int) -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("hardship", ["mute", "deaf", "outlived", "heard_late", "twin", "old_copy", "slow_disk"])
+@pytest.mark.parametrize("hardship", COUNTED_AS)
 def test_something_lasts_while_members_change(hardship: str) -> None:
-    Simulation(0, events=EVENTS, change=changed(0, hardship, BUSY)).run()
+    simulation = Simulation(0, events=EVENTS, change=changed(0, hardship, {**BUSY, hardship: 0.3}))
+    simulation.run()
+    assert simulation.judge.counts["members changed"] > 0
+    assert simulation.counts[COUNTED_AS[hardship]] > 0
 
 
 @pytest.mark.thorough
 def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
     """Two of three were cut off just before; they had been four."""
-    Simulation(530600008, events=8_000, change=changed(530600008, "twin", {"reconfig": 0.4, "voters": 5})).run()
+    simulation = Simulation(530600008, events=8_000, change=changed(530600008, "twin", {"reconfig": 0.4, "voters": 5}))
+    seen = []
+    simulation.heap.after(17_000_000, lambda: seen.extend(simulation.hosts[node_id].core.peer.membership for node_id in (1, 2, 3)))
+    simulation.run()
+    assert [each.old_voters for each in seen] == [(1, 2, 3, 4), (1, 2, 3, 4), ()], "the seed no longer meets that case"
 
 
 def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_removed() -> None:
