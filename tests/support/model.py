@@ -266,6 +266,8 @@ class Model:
             return IGNORED
         if self.rules and self.past.may_have_ended(entry.session_id, entry.attach_zxid):
             return Outcome(SESSION_MOVED)
+        if self.room.has_none_for_a_session(len(self.sessions)):
+            return Outcome(SYSTEM_ERROR)
         if entry.session_id == 0 or entry.session_id == 1 << 63 or entry.session_id >> 56 == 0xFF:
             return Outcome(SYSTEM_ERROR)
         timeout_ms = int.from_bytes(entry.body[:4], "big")

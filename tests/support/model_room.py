@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 from support.model_rules import MARSHALLING_ERROR, Acl, WriteError, packed_acl
 
 SYSTEM_ERROR = -1
-ZNODE_COST, ACL_COST = 256, 64  # what each counts besides its bytes
+ZNODE_COST, SESSION_COST, ACL_COST = 256, 256, 64  # what each counts besides its bytes
 PARTS_SIZE_MAX = 1 << 26
 
 
@@ -68,6 +68,10 @@ class Room:
         """Something is to grow by so many bytes.  Raises WriteError."""
         if self.is_closed or (self.bytes and counted(znodes, sessions) + more > self.bytes):
             raise WriteError(SYSTEM_ERROR)
+
+    def has_none_for_a_session(self, sessions: int) -> bool:
+        """Whether so many take more than the half that is theirs; their remembered results are not counted here."""
+        return bool(self.bytes) and sessions * SESSION_COST > self.bytes // 2
 
     def gather(self, session: SessionLike, part: bytes, znodes: Znodes, sessions: Collection[SessionLike]) -> None:
         """A part of a session's large write has come."""

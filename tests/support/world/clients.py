@@ -372,8 +372,12 @@ class Client:
 
     def _hear_greeting(self, frame: bytes) -> None:
         timeout_ms, session_id, password = frames.greeting(frame)
+        if session_id == 0 and self.session_id == 0:
+            ensure(self._judge.refused > 0, "C10", f"client {self.number} is refused a new session, and there is room")
+            self._judge.refused -= 1
+            self.break_off()
+            return
         if session_id == 0:
-            ensure(self.session_id != 0, "C10", f"client {self.number} is refused a new session")
             over = self.session_id in self._judge.closed
             ensure(over, "C10", f"client {self.number} is told that session {self.session_id:#x} is over, and it is not")
             self.world.count("session expired")

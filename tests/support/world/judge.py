@@ -20,7 +20,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk.raft.messages import Payload
 from support.checkers import ensure
 from support.model import WHOLE, Model, Outcome, WriteError
-from support.model_room import EntryLike
+from support.model_room import SYSTEM_ERROR, EntryLike
 from support.world.frames import EXISTS, GET_CHILDREN2, GET_DATA, SET_ACL, SYNC, packed
 
 RECONFIGURED = -17  # the leader's verdict, in the place of the request
@@ -78,6 +78,8 @@ class Judge:
         self._blocks: dict[int, _Block] = {}
         self._versions: dict[bytes, tuple[list[int], list[State | None]]] = {}
         self._sessions_made: set[int] = set()
+        # Sessions for which there was no room, and whose clients are not told yet.
+        self.refused = 0
         # Connections that a session came to speak through: (session, nonce).
         self._attached: set[tuple[int, int]] = set()
         self._asked: dict[tuple[int, int], bytes] = {}
@@ -156,6 +158,8 @@ class Judge:
             ensure(entry.session_id not in self._sessions_made, "C10", f"session {entry.session_id:#x} is made twice")
             self._sessions_made.add(entry.session_id)
             self.counts["sessions"] += 1
+        elif entry.op == CREATE_SESSION and outcome.err == SYSTEM_ERROR:
+            self.refused += 1
         elif entry.op == ATTACH_SESSION and outcome.err == 0:
             key = (entry.session_id, entry.serial)
             # Before all members know the rules by which it is told, a late repeat is as good as the first.
