@@ -2,9 +2,10 @@
 
 Method: three nodes begin in directories as that version leaves them, without a word of rules.  Clients make each kind of change,
 the nodes are started anew one after the other, and then each entry in their logs is of a kind that the former version has, by its
-names beside this file, and each snapshot of its format.  `make upgrade` has that version itself, which takes minutes to build."""
+names beside this file, and each file of its format.  `make upgrade` has that version itself, which takes minutes to build."""
 
 import json
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -14,7 +15,7 @@ from fastzk.defs import OpCode
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
 from fastzk.storage.data_directory import RULES_NAME, DataDirectory
-from fastzk.testing.ensemble import Node
+from fastzk.testing.ensemble import Node, wait_for
 from former import SESSION_S, SNAPSHOT_ENTRIES, USER, fill
 from support.clients import native_client
 from support.command import fastzk
@@ -23,6 +24,7 @@ from support.run_logs import read_log
 
 FORMER = ("5bc7fca",)
 SNAPSHOT_VERSION = b"\2\0\0\0"  # behind the magic
+SEGMENT_MIB = 1
 
 
 def make_former(node: Node) -> None:
@@ -37,6 +39,15 @@ def logged(node: Node) -> set[int]:
     return {entry.op for block in read_log(node.data_dir) for entry in entries(block)}
 
 
+def formats(node: Node) -> tuple[int, set[int]]:
+    """Of its directory, and of the segments of its log."""
+    versions = set()
+    for path in (node.data_dir / "log").glob("log.*"):
+        with suppress(FileNotFoundError):  # a snapshot covers it
+            versions.update(path.read_bytes()[4:5])
+    return int((node.data_dir / "identity").read_text().split()[1]), versions
+
+
 @pytest.mark.process
 @pytest.mark.parametrize("name", FORMER)
 def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_does_not_know(
@@ -45,17 +56,24 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
     offered = json.loads((Path(__file__).parent / f"names-{name}.json").read_text())
     # What is no session's it passes over, such as a step of the clock.
     known = {OpCode.CLOCK, *(OpCode[each.rpartition(".")[2]] for each in offered if each.startswith("fastzk.defs.OpCode."))}
-    nodes = GrowingEnsemble(3, disk, ["--snapshot-entries", str(SNAPSHOT_ENTRIES)])
+    nodes = GrowingEnsemble(3, disk, ["--snapshot-entries", str(SNAPSHOT_ENTRIES), "--snapshot-log-mib", str(SEGMENT_MIB)])
     for node in nodes.nodes:
         make_former(node)
     with nodes, native_client(nodes.native_hosts, SESSION_S) as client:
         client.add_auth("digest", ":".join(USER))
         fill(client)
+
+        def fill_a_segment() -> None:
+            for _ in range(3):
+                client.set("/open", bytes(SEGMENT_MIB << 19))
+
         for node in nodes.nodes:
+            fill_a_segment()
             for version in range(SNAPSHOT_ENTRIES):
                 client.set("/open", b"%d" % version)
             assert node.stop() == 0
             assert logged(node) <= known
+            assert formats(node) == (2, {1})
             snapshots = list((node.data_dir / "snapshots").glob("snapshot.*"))
             assert snapshots
             assert {path.read_bytes()[8:12] for path in snapshots} == {SNAPSHOT_VERSION}
@@ -65,3 +83,10 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
         client.set("/open", b"by new rules")
         assert nodes.nodes[0].stop() == 0
         assert OpCode.RULES in logged(nodes.nodes[0]) - known
+        nodes.restart(nodes.nodes[0])
+
+        def have_stamps() -> bool:
+            fill_a_segment()
+            return all(formats(node)[0] == 3 and 2 in formats(node)[1] for node in nodes.nodes)
+
+        wait_for(have_stamps, 30, "segments of version 2 on all nodes")

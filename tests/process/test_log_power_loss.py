@@ -1,4 +1,4 @@
-"""Goal: a log whose segments were files of zeros first loses nothing that it has reported, whenever the power goes.
+"""Goal: a log in files that were zeros first, or other segments, loses nothing that it has reported, whenever the power goes.
 
 Method: a program writes a log with small segments, rests for a moment now and then, as an idle node does, and is killed at a random
 time; the lossy disk takes back what was not synced, all of it or a part.  The next program begins with what is left.  Another one's
@@ -8,13 +8,14 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 from random import Random
 
 import pytest
 
 from fastzk.storage.disk import RealDisk
-from fastzk.storage.segments import scan
+from fastzk.storage.segments import open_segment, scan
 from fastzk.testing.ensemble import wait_for
 from support.chaos.lossy import LossyDisk, ShimUnavailable
 
@@ -34,8 +35,13 @@ from support.blocks import random_ranges
 directory, segment, seed = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 log, random = SegmentLog.open(RealDisk(), directory), Random(seed)
 end, writer = log.end.copy(), LogWriter(log, segment_bytes_max=segment)
+is_reusing = sys.argv[4] == "reusing"
+if is_reusing:
+    writer.reuse_files()
 while True:
-    rests = random.random() < 0.05
+    rests = random.random() < 0.05 and not is_reusing
+    if is_reusing and len(log.segments) > 2:
+        writer.remove_before(log.segments[-2])
     writer.append(random_ranges(random, end, random.choice((1, 5)), body_max=random.choice((100, 50_000))))
     while writer.in_flight_count:
         select.select([writer.fd], [], [])
@@ -89,7 +95,8 @@ def test_a_sync_that_fails_in_an_idle_moment_ends_the_log_for_good(tmp_path: Pat
     assert scan(RealDisk(), str(directory)).end.last_index == int(last_index)
 
 
-def test_what_was_reported_is_there_after_each_kill(tmp_path: Path) -> None:
+@pytest.mark.parametrize("files", ["ahead", "reusing"])
+def test_what_was_reported_is_there_after_each_kill(tmp_path: Path, files: str) -> None:
     try:
         disk = LossyDisk(tmp_path / "data", tmp_path / "notes")
     except ShimUnavailable as why:
@@ -97,7 +104,7 @@ def test_what_was_reported_is_there_after_each_kill(tmp_path: Path) -> None:
     directory, random, reported, segments, lost, ready = tmp_path / "data" / "log", Random(7), 0, 0, 0, 0
     directory.mkdir(parents=True)
     for kill in range(KILLS):
-        command = [sys.executable, "-c", WRITING, str(directory), str(SEGMENT), str(kill)]
+        command = [sys.executable, "-c", WRITING, str(directory), str(SEGMENT), str(kill), files]
         with subprocess.Popen(command, env=os.environ | disk.environment, stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
             for _ in range(random.randint(1, 300)):
@@ -112,10 +119,11 @@ def test_what_was_reported_is_there_after_each_kill(tmp_path: Path) -> None:
             for line in program.stdout:
                 if line.endswith("\n"):
                     reported, segments = map(int, line.split())
-        ready += max(directory.iterdir()).stat().st_size == SEGMENT
+        with closing(open_segment(RealDisk(), str(max(directory.glob("log.*"))))) as last:
+            ready += last.former_stamp != 0 if files == "reusing" else last.size() == SEGMENT
         lost += disk.lose(random if kill % 2 else None).writes
         found = scan(RealDisk(), str(directory))  # raises LogDamaged
         assert found.end.last_index >= reported, f"kill {kill}: {reported} was reported"
-    assert segments > 10
-    assert ready > 3, "hardly any segment was a file of zeros first"
+    assert segments > 10 or files == "reusing"
+    assert ready > 3, "hardly any segment was another file first"
     assert lost >= KILLS, "the power did not go in the middle of something each time"

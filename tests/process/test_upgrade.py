@@ -5,6 +5,7 @@ Method: as test_day.py, with the former version's own program, whose path FASTZK
 
 import os
 import shutil
+import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -14,7 +15,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.node.engine.agreed_settings import ASK_MS
-from fastzk.testing.ensemble import Ensemble, node_command
+from fastzk.testing.ensemble import Ensemble, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
 from support.day import TLS, VENV, Day, Writer
 from support.machines import Machines, own_network
@@ -113,4 +114,24 @@ def test_nodes_of_both_versions_found_an_ensemble_and_a_new_one_returns_empty(fo
         ensemble.restart(new)
         with Client(new.native_host) as client:
             assert client.get("/founded")[0] == b"by both"
+        ensemble.digest()
+
+
+def test_a_former_version_leaves_a_log_alone_whose_files_are_written_over(former: Path, disk: Path) -> None:
+    """It would take the segments for damaged, and a whole ensemble that went back would set them all aside."""
+    with Ensemble(3, disk, ["--snapshot-log-mib", "1"]) as ensemble, Client(ensemble.native_hosts) as client:
+        node = ensemble.node(1)
+        client.create("/long")
+        wait_for(lambda: (node.data_dir / "identity").read_text().startswith("fastzk 3"), 20, "the newest format")
+        for _ in range(10):
+            client.set("/long", bytes(200_000))
+        ensemble.digest()
+        node.stop()
+        before = {path: path.read_bytes() for path in (node.data_dir / "log").iterdir()}
+        command = [str(former / "bin" / "fastzk-node"), *node.command[len(node_command()) :]]
+        ended = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        assert ended.returncode != 0
+        assert "holds data of format 3" in ended.stderr
+        assert before == {path: path.read_bytes() for path in (node.data_dir / "log").iterdir()}
+        ensemble.restart(node)
         ensemble.digest()

@@ -5,6 +5,7 @@ Method: random programs of appends, syncs, truncations, restarts and crashes (in
 truncation, of a recovery) on the simulated disk, beside a plain list.  A crash may leave any state the list had since
 the last one, or the beginning of it, if that holds everything that was acknowledged and not truncated since."""
 
+from contextlib import suppress
 from dataclasses import replace
 from random import Random
 
@@ -12,9 +13,10 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from fastzk._core.apply.blocks import check
 from fastzk.raft.messages import Range
 from fastzk.storage.log import LogDamaged, LogFailed, LogWriter, SegmentLog
-from fastzk.storage.segments import End, scan
+from fastzk.storage.segments import End, open_segment, scan
 from support.appender import SimulatedAppender
 from support.blocks import random_ranges, same
 from support.disk import CrashMode, SimulatedDisk, Stopped
@@ -33,6 +35,7 @@ class Program:
         self.ranges: list[Range] = []
         self.states: list[list[Range]] = [[]]
         self.kept = 0
+        self.purged = 0  # so many of them may be removed from the beginning
         self.start = End()
         self.cuts = 0
         self.open()
@@ -48,11 +51,12 @@ class Program:
         self.disk.crash(self.random, "all")
         self.log = SegmentLog.open(self.disk, DIRECTORY)
         self.cuts += self.log.cut is not None
-        found = list(self.log.ranges(self.log.first_index))
+        gone = [entries for entries in self.ranges[: self.purged] if entries.last_index < self.log.first_index]
+        found = gone + list(self.log.ranges(self.log.first_index))
         assert len(found) >= self.kept, f"{len(found)} ranges are left, {self.kept} were acknowledged"
         assert same(found[: self.kept], self.ranges[: self.kept])
         assert any(same(found, state[: len(found)]) for state in self.states), "these ranges were never written"
-        assert self.log.start == self.start
+        assert self.log.start == (End.after(check(gone[-1].payload)) if gone else self.start)
         self.ranges, self.states, self.kept = found, [found], len(found)
         appender = SimulatedAppender.after(self.log, self.segment_bytes_max)
         appender.zeros_ahead = 8192
@@ -71,7 +75,7 @@ class Program:
         self.states.append(self.ranges)
 
     def truncate(self) -> None:
-        place = self.random.randint(0, len(self.ranges))
+        place = self.random.randint(self.purged, len(self.ranges))
         self.ranges = self.ranges[:place]
         self.kept = min(self.kept, place)
         self.states.append(self.ranges)
@@ -87,8 +91,8 @@ class Program:
 
     def read(self) -> None:
         last = [place for place, r in enumerate(self.ranges, 1) if r.last_index == self.log.last_index]
-        if last and self.ranges is self.states[-1] and not self.writer._in_flight:
-            first = self.random.choice(self.ranges[: last[0]]).first_index
+        if last and last[0] > self.purged and self.ranges is self.states[-1] and not self.writer._in_flight:
+            first = self.random.choice(self.ranges[self.purged : last[0]]).first_index
             found = self.log.read(first, self.random.choice((0, 1000, 100_000)))
             expected = [r for r in self.ranges[: last[0]] if r.first_index >= first][: len(found)]
             assert found
@@ -106,8 +110,11 @@ class Program:
         self.open()
         assert self.log.cut is None
 
+    def actions(self) -> list:
+        return [self.append] * 4 + [self.step] * 5 + [self.take_done] * 4 + [self.truncate, self.read, self.reopen]
+
     def run(self, steps: int) -> None:
-        actions = [self.append] * 4 + [self.step] * 5 + [self.take_done] * 4 + [self.truncate, self.read, self.reopen]
+        actions = self.actions()
         for _ in range(steps):
             if self.random.random() < 0.15:
                 self.disk.stop_at(self.random.randint(1, 12))
@@ -127,6 +134,56 @@ class Program:
 @given(st.integers(0, 2**32))
 def test_a_crash_loses_nothing_that_was_acknowledged(seed: int) -> None:
     Program(Random(seed)).run(60)
+
+
+class Reusing(Program):
+    """The same in files that are written over; now and then a start finds its last segment of the other version."""
+
+    reused = reused_cuts = 0
+
+    def open(self) -> None:
+        super().open()
+        if self.log.cut is not None and not self.log.cut.is_removed:
+            self.reused_cuts += open_segment(self.disk, self.log.cut.file).former_stamp != 0
+        if self.random.random() < 0.9:
+            self.writer.reuse_files()
+
+    def actions(self) -> list:
+        return super().actions() + [self.go_round] * 5
+
+    def go_round(self) -> None:
+        """Old segments go and new ones come, which a crash at every other turn would seldom let them."""
+        before = self.appender.reused
+        for _ in range(self.random.randint(1, 6)):
+            self.append()
+            while self.appender.step(self.random.choice((1, 1000))):
+                self.take_done()
+            self.purged = max(self.purged, self.kept - self.random.randint(0, 3))
+            self.writer.remove_before(self.ranges[self.purged - 1].last_index + 1 if self.purged else 0)
+        self.reused += self.appender.reused - before
+
+    def run(self, steps: int) -> None:
+        for _ in range(steps // 10):
+            super().run(9)
+            self.disk.stop_at(self.random.randint(1, 80))
+            with suppress(Stopped):
+                self.go_round()
+                self.go_round()
+            self.crash()
+
+
+@settings(max_examples=100, deadline=None)
+@given(st.integers(0, 2**32))
+def test_a_crash_loses_nothing_in_files_that_are_written_over(seed: int) -> None:
+    Reusing(Random(seed)).run(40)
+
+
+def test_the_programs_reach_torn_tails_in_files_that_are_written_over() -> None:
+    programs = [Reusing(Random(seed)) for seed in range(40)]
+    for program in programs:
+        program.run(40)
+    assert sum(program.reused for program in programs) > 500
+    assert sum(program.reused_cuts for program in programs) > 10
 
 
 def test_the_programs_reach_torn_tails() -> None:

@@ -57,6 +57,13 @@ def test_what_lasts_breaks_no_promise(hardship: str, seed: int) -> None:
     Simulation(seed, events=EVENTS, change=only(hardship, seed)).run()
 
 
+def test_the_power_goes_in_files_that_are_written_over() -> None:
+    simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
+    simulation.run()
+    assert simulation.counts["power armed in a file written over"] > 0
+    assert simulation.counts["power gone at the disk"] > 0
+
+
 @pytest.mark.parametrize("seed", range(4))
 def test_a_leader_of_an_earlier_version_logs_what_it_is_asked(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """It takes a question for a write, and syncs are answered all the same."""

@@ -14,14 +14,17 @@ from dataclasses import dataclass, replace
 from fastzk._core.apply.blocks import BlockInfo, check
 from fastzk.limits import SEGMENT_BYTES_MAX
 from fastzk.raft.messages import Payload
-from fastzk.storage.disk import Disk, File
+from fastzk.storage._stamps import stamp_for, stamped
+from fastzk.storage.disk import Disk
 from fastzk.storage.log import SegmentLog
-from fastzk.storage.segments import HEADER_SIZE, MARK_SIZE, End, pack_header, pack_mark, segment_name
+from fastzk.storage.segment_file import SegmentFile
+from fastzk.storage.segments import FREE_PREFIX, HEADER_SIZE, MARK_SIZE, End, open_segment, pack_header, pack_mark, segment_name
 
 ZEROS_AHEAD = 1 << 20
 BATCH_BLOCKS_MAX = 1000
 BATCH_BYTES_MAX = 8 << 20
 ALIGNMENT = 4096
+FREE_FILES_MAX = 16
 
 
 @dataclass(slots=True)
@@ -44,13 +47,16 @@ class SimulatedAppender:
         # The disk is full, and what is queued waits.
         self.lacks_room = False
         self._kept_free = 0
-        self._is_hasty = False
+        self._is_hasty = self._may_reuse = self._is_thrifty = False
+        self._free: deque[str] = deque()
+        # Files that were written over.
+        self.reused = 0
         self._disk = disk
         self._directory = directory
         self._segment_bytes_max = most
         # Smaller in tests of small segments; at least ALIGNMENT.
         self.zeros_ahead = ZEROS_AHEAD
-        self._file: File | None = disk.open(f"{directory}/{segment_name(segment)}") if segment else None
+        self._file: SegmentFile | None = open_segment(disk, self._path(segment)) if segment else None
         self._segment = segment
         self._offset = offset
         self._size = size
@@ -80,6 +86,12 @@ class SimulatedAppender:
 
     def keep_free(self, size: int) -> None:
         self._kept_free = size
+
+    def reuse_files(self) -> None:
+        self._may_reuse = True
+
+    def save_room(self, is_thrifty: bool) -> None:
+        self._is_thrifty = is_thrifty
 
     def hurry(self) -> None:
         self._is_hasty = True
@@ -136,6 +148,7 @@ class SimulatedAppender:
             pass
         if self.error is None and self._file is not None:
             try:
+                self._drop_free()
                 self._seal()
                 self._end_file()
             except OSError as e:
@@ -145,9 +158,13 @@ class SimulatedAppender:
     def _path(self, segment: int) -> str:
         return f"{self._directory}/{segment_name(segment)}"
 
+    def _place(self, offset: int) -> int:
+        assert self._file is not None
+        return self._file.place(offset)
+
     def _is_full(self, more: int) -> bool:
         has_blocks = self._end.last_index >= self._segment
-        return has_blocks and self._offset + MARK_SIZE + more > self._segment_bytes_max
+        return has_blocks and self._place(self._offset + MARK_SIZE + more) > self._segment_bytes_max
 
     def _write_batch(self, blocks_max: int) -> None:
         first = self._queue[0]
@@ -156,6 +173,8 @@ class SimulatedAppender:
             self._end_file()
         if self._file is None:
             self._create_segment()
+        if self._is_thrifty:
+            self._drop_free()
         batch: list[bytes] = []
         blocks: list[BlockInfo] = []
         places: list[tuple[int, int]] = []
@@ -163,7 +182,7 @@ class SimulatedAppender:
         for payload in self._queue:
             if isinstance(payload, _Cut) or len(batch) == min(blocks_max, BATCH_BLOCKS_MAX):
                 break
-            after = self._offset + MARK_SIZE + size + len(payload)
+            after = self._place(self._offset + MARK_SIZE + size + len(payload))
             if batch and (size + len(payload) > BATCH_BYTES_MAX or after > self._segment_bytes_max):
                 break
             block: BlockInfo = check(payload)
@@ -173,16 +192,12 @@ class SimulatedAppender:
             batch.append(payload)
             blocks.append(block)
             size += len(payload)
-        after = self._offset + MARK_SIZE + size
-        parts = [pack_mark(self._offset, self._end.last_checksum, size), *batch]
-        if after > self._size:
-            self._size = after
-            if size < self.zeros_ahead and after + self.zeros_ahead <= self._segment_bytes_max:
-                self._size = (after + self.zeros_ahead) // ALIGNMENT * ALIGNMENT
-                parts.append(bytes(self._size - after))
-        self._write(b"".join(parts))
+        after, zeros = self._place(self._offset + MARK_SIZE + size), 0
+        if after > self._size and size < self.zeros_ahead and after + self.zeros_ahead <= self._segment_bytes_max:
+            zeros = (after + self.zeros_ahead) // ALIGNMENT * ALIGNMENT - after
+        self._write(b"".join([pack_mark(self._offset, self._end.last_checksum, size), *batch]), zeros)
         self._sync()
-        self._offset, self._end = after, end
+        self._offset, self._end = self._offset + MARK_SIZE + size, end
         self._syncs += 1
         for _ in batch:
             self._queue.popleft()
@@ -192,7 +207,11 @@ class SimulatedAppender:
     def _cut(self, cut: _Cut) -> None:
         for segment in cut.removed:
             self._doing = ("remove", self._path(segment), 0)
-            self._disk.remove(self._path(segment))
+            if cut.end is None and self._may_reuse and not self._is_thrifty and len(self._free) < FREE_FILES_MAX:
+                self._free.append(f"{self._directory}/{FREE_PREFIX}{segment:016x}")
+                self._disk.rename(self._path(segment), self._free[-1])
+            else:
+                self._disk.remove(self._path(segment))
             self._sync_dir()
         if cut.end is None:
             return
@@ -200,28 +219,49 @@ class SimulatedAppender:
         if cut.target == 0:
             self._create_segment()
             return
-        self._file = self._disk.open(self._path(cut.target))
+        self._file = open_segment(self._disk, self._path(cut.target))
         self._segment, self._offset = cut.target, cut.offset
         self._cut_file()
         self._seal()
 
     def _create_segment(self) -> None:
         self._segment, self._offset = self._end.last_index + 1, 0
-        self._doing = ("create", self._path(self._segment), 0)
-        self._file = self._disk.open(self._path(self._segment), create=True)
-        self._write(pack_header(self._end))
-        self._offset = self._size = HEADER_SIZE
+        path = self._path(self._segment)
+        self._doing = ("create", path, 0)
+        file = self._file = self._open_free() or SegmentFile(self._disk.open(path, create=True))
+        former_path, file.path = file.path, path
+        file.former_stamp, file.stamp = file.stamp, stamp_for(self._segment) if self._may_reuse else 0
+        self._size = file.file.size()
+        self._write(pack_header(self._end, file.stamp, file.former_stamp))
+        self._offset = HEADER_SIZE
         self._sync()
+        if file.former_stamp:
+            self._doing = ("create", path, 0)
+            self._disk.rename(former_path, path)
+            self.reused += 1
         self._sync_dir()
+
+    def _open_free(self) -> SegmentFile | None:
+        while self._free:
+            file = open_segment(self._disk, self._free.popleft())
+            if file.stamp:
+                return file
+            file.close()
+            self._disk.remove(file.path)
+        return None
+
+    def _drop_free(self) -> None:
+        while self._free:
+            self._doing = ("remove", self._free[-1], 0)
+            self._disk.remove(self._free.pop())
 
     def _seal(self) -> None:
         self._write(pack_mark(self._offset, self._end.last_checksum, 0))
         self._offset += MARK_SIZE
-        self._size = max(self._size, self._offset)
         self._sync()
 
     def _end_file(self) -> None:
-        if self._size > self._offset:
+        if self._size > self._place(self._offset):
             self._cut_file()
         assert self._file is not None
         self._file.close()
@@ -229,19 +269,26 @@ class SimulatedAppender:
 
     def _cut_file(self) -> None:
         assert self._file is not None
-        self._doing = ("truncate", self._file.path, self._offset)
+        self._size = self._place(self._offset)
+        self._doing = ("truncate", self._file.path, self._size)
         self._file.truncate(self._offset)
-        self._size = self._offset
         self._sync()
 
-    def _write(self, data: bytes) -> None:
+    def _write(self, records: bytes, zeros: int = 0) -> None:
+        """At the end of the records, with so many zeros behind them, or those that fill a page with stamps."""
         assert self._file is not None
-        self._doing = ("write", self._file.path, self._offset)
-        self._file.write(self._offset, data)
+        place, stamp = self._place(self._offset), self._file.stamp
+        data = stamped(records, self._offset, stamp) if stamp and self._offset else records
+        after = place + len(data)
+        if stamp and after < self._size:
+            zeros = min(-after % ALIGNMENT, self._size - after)
+        self._doing = ("write", self._file.path, place)
+        self._file.file.write(place, data + bytes(zeros))
+        self._size = max(self._size, after + zeros)
 
     def _sync(self) -> None:
         assert self._file is not None
-        self._doing = ("sync", self._file.path, self._offset)
+        self._doing = ("sync", self._file.path, self._place(self._offset))
         self._file.sync()
 
     def _sync_dir(self) -> None:

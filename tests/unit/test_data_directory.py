@@ -75,11 +75,11 @@ def test_another_node_or_format_is_refused(tmp_path: Path) -> None:
     claim(path)
     refused(path, "data of node 3, not of node 4", 4)
     line = (path / "identity").read_bytes()
-    (path / "identity").write_text("fastzk 3 node 3 uid 0123456789abcdef\n")
-    refused(path, "format 3")
+    (path / "identity").write_text("fastzk 4 node 3 uid 0123456789abcdef\n")
+    refused(path, "format 4, and this version is too old")
     for at in range(len(line)):
         (path / "identity").write_bytes(line[:at] + bytes([line[at] ^ 1]) + line[at + 1 :])
-        refused(path, "not right|holds data of format 3")
+        refused(path, "not right")
     for text in (
         "",
         "fastzk 1 node 3",

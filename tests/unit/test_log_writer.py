@@ -118,7 +118,8 @@ def test_nodes_with_the_same_log_do_not_grow_its_file_at_the_same_time(tmp_path:
     assert grown[0] != grown[1]
 
 
-def test_the_bytes_are_those_of_the_simulated_twin(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_reusing", [False, True])
+def test_the_bytes_are_those_of_the_simulated_twin(tmp_path: Path, is_reusing: bool) -> None:
     """One batch at a time, so that both group alike: appends, rolls, cuts, removals, restart, close."""
     disk, directory = SimulatedDisk(), str(tmp_path)
     real, twin = SegmentLog.open(RealDisk(), directory), SegmentLog.open(disk, directory)
@@ -128,6 +129,9 @@ def test_the_bytes_are_those_of_the_simulated_twin(tmp_path: Path) -> None:
     random, end = Random(3), End()
     ends = [End()]
     for turn in range(120):
+        if is_reusing and turn == 5:
+            for writer in writers:
+                writer.reuse_files()
         if turn == 110:
             end = End(5000, 77 << 32, 12345, 0xABCDEF)
             ends = [replace(end)]
@@ -161,6 +165,7 @@ def test_the_bytes_are_those_of_the_simulated_twin(tmp_path: Path) -> None:
         assert names == sorted(path.name for path in tmp_path.iterdir())
         for name in names:
             assert (tmp_path / name).read_bytes() == disk.content(f"{directory}/{name}"), f"{name}, turn {turn}"
+    assert (appender.reused > 5) == is_reusing
     for writer in writers:
         writer.close()
     for name in disk.list(directory):

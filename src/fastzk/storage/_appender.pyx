@@ -22,6 +22,7 @@ from fastzk.storage._tail cimport (
     tail_go_on,
     tail_leave,
     tail_open,
+    tail_place,
     tail_prepare,
     tail_remove,
     tail_t,
@@ -229,7 +230,7 @@ cdef op_t *execute(tail_t *tail, op_t *op) noexcept nogil:
         return op if tail_close(tail) == 0 else NULL
     if op.kind == OP_CUT:
         tail_leave(tail)
-    if tail_remove(tail, op.removed, op.removed_count) != 0:
+    if tail_remove(tail, op.removed, op.removed_count, op.kind == OP_DROP) != 0:
         return NULL
     if op.kind == OP_CUT and tail_go_on(tail, op.target, op.target_offset, &op.end) != 0:
         return NULL
@@ -250,7 +251,7 @@ cdef op_t *write_batch(tail_t *tail, op_t *first) noexcept nogil:
     while op != NULL and op.kind == OP_APPEND and count < BATCH_BLOCKS_MAX:
         memcpy(&block, op.payload.buf, sizeof(block_t))
         block_size = <uint64_t>op.payload.len
-        if count and (size + block_size > BATCH_BYTES_MAX or offset + block_size > tail.segment_bytes_max):
+        if count and (size + block_size > BATCH_BYTES_MAX or tail_place(tail, offset + block_size) > tail.segment_bytes_max):
             break
         FZ_ASSERT(block.magic == BLOCK_MAGIC and block.size == block_size)
         FZ_ASSERT(block.first_index == end.last_index + 1)
@@ -500,6 +501,14 @@ cdef class Appender:
     def keep_free(self, uint64_t size):
         """So much of the disk is not for blocks, which wait rather than take it."""
         self.t.tail.kept_free = size
+
+    def reuse_files(self):
+        """From now on new segments are of version 2, and their files are written over when they are needed no more."""
+        self.t.tail.may_reuse = 1
+
+    def save_room(self, bint is_thrifty):
+        """Whether the disk is short of room, so that it gets back the files that are free."""
+        self.t.tail.is_thrifty = is_thrifty
 
     def hurry(self):
         """From now on a full disk is a failure: nobody is going to wait."""

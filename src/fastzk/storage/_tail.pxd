@@ -4,6 +4,8 @@ Rule: one thread at a time.  Rule: after a function answered -1 nothing more is 
 docs/internals/log-format.md says what is written when, and why in that order."""
 
 from fastzk.storage._ahead cimport ahead_t
+from fastzk.storage._free_files cimport free_files_t
+from fastzk.storage._stamps cimport stamped_place
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from posix.uio cimport iovec
 
@@ -41,20 +43,31 @@ ctypedef struct tail_t:
     int directory_fd
     int fd                      # of the last segment; -1 = there is none yet
     uint64_t segment            # its first index
-    uint64_t offset             # where the next mark goes; everything before is synced
-    uint64_t file_size          # from offset to here: zeros
-    uint64_t written_to         # from offset to here: zeros that were written, and not only set aside
+    uint64_t stamp              # of its sectors; 0: it is of version 1
+    uint64_t offset             # where the next mark goes, as records count; everything before is synced
+    uint64_t file_size          # from tail_place(offset) to here: what reads as zeros
+    uint64_t written_to         # from there to here: what was written once, and not only set aside
     uint64_t appended           # bytes, since the start
-    ahead_t ahead               # files for the next segments
+    ahead_t ahead               # files for the next segments: of zeros,
+    free_files_t free_files     # and of former segments
     uint64_t segment_bytes_max
     uint64_t sync_ns            # how long the last sync took
     end_t end
     iovec parts[BATCH_BLOCKS_MAX + 2]   # what the next batch is made of; blocks from [1] on
     char *zeros
+    char *stamped               # the next batch with its stamps
+    size_t stamped_room
     failure_t failed
     int lacks_room              # the disk is full, and a write waits for room; other threads may look
     uint64_t kept_free          # another thread's wish: bytes of the disk that blocks leave to something else, and wait
     int is_hasty                # another thread's wish: a full disk is a failure, as any other
+    int may_reuse               # another thread's wish: new segments are of version 2, and old ones of that are written over
+    int is_thrifty              # another thread's wish: the disk is short of room, and no file is kept for that
+
+
+cdef inline uint64_t tail_place(const tail_t *tail, uint64_t offset) noexcept nogil:
+    """Where in the last segment's file the records end that end at this offset."""
+    return stamped_place(offset) if tail.stamp else offset
 
 
 # Whether these bytes, which are there, are a right mark for this offset.
@@ -68,8 +81,9 @@ cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil
 cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) noexcept nogil
 # For an idle moment: writes some of the zeros that the next batches write over.  1: there is more to do; 0: not now; -1: it failed.
 cdef int tail_tend(tail_t *tail) noexcept nogil
-# Removes segments in order, each removal synced before the next.  Not the one that is open.
-cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count) noexcept nogil
+# Removes segments in order, each removal synced before the next.  Not the one that is open.  are_oldest: they are of the log's
+# beginning, and their files may be used again.
+cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count, bint are_oldest) noexcept nogil
 # Goes on from `end`: in `segment` cut at offset, or in a new segment if that is 0.
 cdef int tail_go_on(tail_t *tail, uint64_t segment, uint64_t offset, const end_t *end) noexcept nogil
 # Seals and closes the last segment, if there is one.

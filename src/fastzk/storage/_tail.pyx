@@ -5,16 +5,23 @@ same place, until there is room."""
 
 from fastzk._core.memory.layout cimport FZ_ASSERT
 from fastzk.storage._ahead cimport ahead_drop, ahead_open, ahead_size, ahead_take, ahead_write
-from libc.errno cimport EDQUOT, ENOMEM, ENOSPC, errno
+from fastzk.storage._free_files cimport NAME_ROOM, free_files_drop, free_files_keep, free_files_take
+from fastzk.storage._stamps cimport stamp_of, stamp_parts
+from libc.errno cimport EDQUOT, EIO, ENOMEM, ENOSPC, errno
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
-from libc.stdlib cimport calloc, free
+from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memset
+from posix.stat cimport fstat, struct_stat
 from posix.uio cimport iovec
 
 
+cdef extern from "<stdio.h>" nogil:
+    int renameat(int from_directory, const char *old, int directory, const char *new)
+
 cdef extern from "<sys/uio.h>" nogil:
     ssize_t pwritev(int fd, const iovec *parts, int count, int64_t offset)
+    ssize_t pread(int fd, void *to, size_t size, int64_t offset)
     ssize_t pwrite(int fd, const void *at, size_t size, int64_t offset)
 
 cdef extern from "<sys/statvfs.h>" nogil:
@@ -66,12 +73,10 @@ cdef enum:
     FREE_TO_KEEP = 2            # and so many times while it is kept
     ALIGNMENT = 4096
     UNEVENNESS = 32             # zeros are fewer by less than so many times ALIGNMENT
-    NAME_ROOM = 32
     FULL_WAIT_US = 100000       # between two tries of what finds the disk full
     KEPT_WAIT_US = 10000        # the same, of what is to leave room for something else
 
 cdef uint32_t HEADER_MAGIC = 0x67537a46u
-cdef uint32_t HEADER_VERSION = 1
 cdef uint32_t MARK_MAGIC = 0x316b724du
 
 
@@ -83,8 +88,8 @@ cdef packed struct header_t:
     uint64_t previous
     uint64_t previous_zxid
     int64_t previous_time_ms
-    uint64_t spare
-    uint64_t spare2
+    uint64_t stamp
+    uint64_t former_stamp
 
 
 cdef uint64_t fnv1a_over(const void *at, size_t size) noexcept nogil:
@@ -109,7 +114,6 @@ def fnv1a(const unsigned char[::1] data not None):
 
 
 cdef int tail_open(tail_t *tail, const char *directory, uint64_t segment, uint64_t segment_bytes_max) noexcept nogil:
-    cdef char name[NAME_ROOM]
     FZ_ASSERT(sizeof(header_t) == HEADER_SIZE)
     FZ_ASSERT(sizeof(mark_t) == MARK_SIZE)
     memset(tail, 0, sizeof(tail_t))
@@ -119,16 +123,11 @@ cdef int tail_open(tail_t *tail, const char *directory, uint64_t segment, uint64
         return errno
     tail.segment_bytes_max = segment_bytes_max
     ahead_open(&tail.ahead, tail.directory_fd, segment_bytes_max)
+    tail.free_files.directory_fd = tail.directory_fd
     tail.zeros = <char *>calloc(1, ZEROS_AHEAD)
     if tail.zeros == NULL:
         return ENOMEM
-    if segment:
-        segment_name(name, segment)
-        tail.fd = openat(tail.directory_fd, name, O_RDWR | O_CLOEXEC)
-        if tail.fd < 0:
-            return errno
-        tail.segment = segment
-    return 0
+    return open_segment(tail, segment) if segment else 0
 
 
 cdef void tail_free(tail_t *tail) noexcept nogil:
@@ -137,6 +136,7 @@ cdef void tail_free(tail_t *tail) noexcept nogil:
     if tail.directory_fd >= 0:
         c_close(tail.directory_fd)
     free(tail.zeros)
+    free(tail.stamped)
 
 
 cdef void tail_leave(tail_t *tail) noexcept nogil:
@@ -147,7 +147,7 @@ cdef void tail_leave(tail_t *tail) noexcept nogil:
 
 cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil:
     cdef bint has_blocks = tail.end.last_index >= tail.segment
-    cdef bint is_full = has_blocks and tail.offset + MARK_SIZE + block_size > tail.segment_bytes_max
+    cdef bint is_full = has_blocks and tail_place(tail, tail.offset + MARK_SIZE + block_size) > tail.segment_bytes_max
     if tail.fd >= 0 and is_full and end_file(tail) != 0:
         return -1
     return create_segment(tail) if tail.fd < 0 else 0
@@ -155,14 +155,18 @@ cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil:
 
 cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) noexcept nogil:
     cdef mark_t mark
-    cdef uint64_t after = tail.offset + MARK_SIZE + size
+    cdef uint64_t after = tail_place(tail, tail.offset + MARK_SIZE + size)
     cdef int spare = 0
+    if tail.is_thrifty:
+        free_files_drop(&tail.free_files)
     while tail.kept_free and not tail.is_hasty and free_bytes(tail) < tail.kept_free + size:
         usleep(KEPT_WAIT_US)
     make_mark(tail, &mark, size)
     tail.parts[0].iov_base = &mark
     tail.parts[0].iov_len = MARK_SIZE
-    count += 1
+    count = add_stamps(tail, count + 1, after)
+    if count < 0:
+        return -1
     if after > tail.file_size and size >= SMALL_BATCH and after + ROOM_AHEAD <= tail.segment_bytes_max:
         if set_aside(tail, after + ROOM_AHEAD) != 0:
             return -1
@@ -175,14 +179,11 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
             tail.parts[count].iov_len = tail.file_size - after
             count += 1
             spare = 1
-    elif after < tail.written_to and tail.offset <= after // ALIGNMENT * ALIGNMENT < after:
-        # Zeros that were made long ago have left the kernel's cache: to write a part of their page it would first read it.
-        tail.parts[count].iov_base = tail.zeros
-        tail.parts[count].iov_len = min(ALIGNMENT - after % ALIGNMENT, tail.written_to - after)
-        count += 1
+    else:
+        count = fill_page(tail, count, after)
     if write_parts(tail, count, spare) != 0 or sync_file(tail) != 0:
         return -1
-    tail.offset = after
+    tail.offset += MARK_SIZE + size
     tail.written_to = max(tail.written_to, tail.file_size if spare else after)
     tail.appended += MARK_SIZE + size
     tail.end = end[0]
@@ -192,23 +193,27 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
 cdef int tail_tend(tail_t *tail) noexcept nogil:
     cdef bint is_open = tail.fd >= 0 and tail.written_to + ZEROS_AHEAD <= tail.segment_bytes_max
     cdef uint64_t free_now = free_bytes(tail)
-    cdef uint64_t ready = ahead_size(&tail.ahead) + tail.written_to - tail.offset
+    cdef uint64_t ready = ahead_size(&tail.ahead) + tail.written_to - tail_place(tail, tail.offset)
     cdef uint64_t wanted = min(tail.appended, <uint64_t>IDLE_AHEAD_MAX) if tail.segment_bytes_max >= ZEROS_AHEAD else 0
+    if tail.is_thrifty:
+        free_files_drop(&tail.free_files)
     if free_now < FREE_TO_KEEP * ahead_size(&tail.ahead):
         ahead_drop(&tail.ahead)
         return 0
-    ready += <uint64_t>ZEROS_AHEAD if is_open else tail.segment_bytes_max
+    ready += <uint64_t>ZEROS_AHEAD if is_open else <uint64_t>(tail.free_files.count + 1) * tail.segment_bytes_max
     if ready > wanted or free_now < FREE_TO_MAKE * ready:
         return 0
     return write_zeros(tail) if is_open else ahead_write(&tail.ahead, tail.zeros, ZEROS_AHEAD)
 
 
-cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count) noexcept nogil:
+cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count, bint are_oldest) noexcept nogil:
     cdef char name[NAME_ROOM]
     cdef size_t i
+    cdef bint is_kept
     for i in range(count):
         segment_name(name, segments[i])
-        if unlinkat(tail.directory_fd, name, 0) != 0:
+        is_kept = are_oldest and tail.may_reuse and not tail.is_thrifty and free_files_keep(&tail.free_files, name, segments[i])
+        if not is_kept and unlinkat(tail.directory_fd, name, 0) != 0:
             return fail(tail, "remove", segments[i], 0, errno)
         if sync_directory(tail) != 0:
             return -1
@@ -216,16 +221,14 @@ cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count) noexc
 
 
 cdef int tail_go_on(tail_t *tail, uint64_t segment, uint64_t offset, const end_t *end) noexcept nogil:
-    cdef char name[NAME_ROOM]
+    cdef int code
     tail_leave(tail)
     tail.end = end[0]
     if segment == 0:
         return create_segment(tail)
-    segment_name(name, segment)
-    tail.fd = openat(tail.directory_fd, name, O_RDWR | O_CLOEXEC)
-    if tail.fd < 0:
-        return fail(tail, "open", segment, 0, errno)
-    tail.segment = segment
+    code = open_segment(tail, segment)
+    if code != 0:
+        return fail(tail, "open", segment, 0, code)
     tail.offset = offset
     # In this order: behind a seal there is nothing but zeros.
     return -1 if cut_file(tail) != 0 else seal(tail)
@@ -233,6 +236,7 @@ cdef int tail_go_on(tail_t *tail, uint64_t segment, uint64_t offset, const end_t
 
 cdef int tail_close(tail_t *tail) noexcept nogil:
     ahead_drop(&tail.ahead)
+    free_files_drop(&tail.free_files)
     if tail.fd < 0:
         return 0
     return -1 if seal(tail) != 0 else end_file(tail)
@@ -278,7 +282,7 @@ cdef int write_zeros(tail_t *tail) noexcept nogil:
     """The same as tail_tend(), in the segment that is open."""
     cdef uint64_t begin = tail.written_to
     cdef uint64_t end = (begin + ZEROS_AHEAD) // ALIGNMENT * ALIGNMENT
-    FZ_ASSERT(begin >= tail.offset)
+    FZ_ASSERT(begin >= tail_place(tail, tail.offset))
     tail.file_size = max(tail.file_size, end)       # before it is: what a failure leaves there is cut off at the end
     if pwrite(tail.fd, tail.zeros, end - begin, <int64_t>begin) != <ssize_t>(end - begin):
         return 0        # a full disk; the next batch says so, if it still is
@@ -288,8 +292,39 @@ cdef int write_zeros(tail_t *tail) noexcept nogil:
     return 1
 
 
+cdef int add_stamps(tail_t *tail, int count, uint64_t after) noexcept nogil:
+    """Makes the first `count` parts, records that end at the place `after`, what is written; gives how many that are, or -1."""
+    cdef size_t size = after - tail_place(tail, tail.offset)
+    if not tail.stamp:
+        return count
+    if size > tail.stamped_room:
+        free(tail.stamped)
+        tail.stamped = <char *>malloc(2 * size)
+        if tail.stamped == NULL:
+            return fail(tail, "write", tail.segment, after - size, ENOMEM)
+        tail.stamped_room = 2 * size
+    stamp_parts(tail.stamped, tail.parts, count, tail.offset, tail.stamp)
+    tail.parts[0].iov_base = tail.stamped
+    tail.parts[0].iov_len = size
+    return 1
+
+
+cdef int fill_page(tail_t *tail, int count, uint64_t after) noexcept nogil:
+    """Puts zeros behind `count` parts that end at the place `after`, if they need them; gives how many parts there are then.
+
+    What was written long ago has left the kernel's cache: to write a part of its page it would first read it.  And in a sector
+    that gets a new stamp nothing may stay of the file's former use."""
+    cdef bint is_new_page = tail_place(tail, tail.offset) <= after // ALIGNMENT * ALIGNMENT
+    if after >= tail.written_to or after % ALIGNMENT == 0 or not (is_new_page or tail.stamp):
+        return count
+    tail.parts[count].iov_base = tail.zeros
+    tail.parts[count].iov_len = min(ALIGNMENT - after % ALIGNMENT, tail.written_to - after)
+    return count + 1
+
+
 cdef int write_parts(tail_t *tail, int count, int spare) noexcept nogil:
     """Writes the first `count` parts at tail.offset; the last of them is left out when the disk is full and it is `spare`."""
+    cdef uint64_t place = tail_place(tail, tail.offset)
     cdef uint64_t size
     cdef ssize_t written
     cdef int i, code
@@ -297,18 +332,18 @@ cdef int write_parts(tail_t *tail, int count, int spare) noexcept nogil:
         size = 0
         for i in range(count):
             size += tail.parts[i].iov_len
-        written = pwritev(tail.fd, tail.parts, count, <int64_t>tail.offset)
+        written = pwritev(tail.fd, tail.parts, count, <int64_t>place)
         if written >= 0 and <uint64_t>written == size:
             tail.lacks_room = 0
             return 0
         code = errno
         if written >= 0:        # the kernel stops where the next byte would fail, and says why when it is asked for that one
-            code = errno if pwrite(tail.fd, tail.zeros, 1, <int64_t>tail.offset + written) < 0 else ENOSPC
+            code = errno if pwrite(tail.fd, tail.zeros, 1, <int64_t>place + written) < 0 else ENOSPC
         if spare and is_full(code):
             count -= 1
             spare = 0
         elif not waits_for_room(tail, code):
-            return fail(tail, "write", tail.segment, tail.offset + <uint64_t>max(written, 0), code)
+            return fail(tail, "write", tail.segment, place + <uint64_t>max(written, 0), code)
 
 
 cdef inline bint is_full(int code) noexcept nogil:
@@ -319,7 +354,7 @@ cdef bint waits_for_room(tail_t *tail, int code) noexcept nogil:
     """Whether what has failed is to be tried again; a moment has passed."""
     if not is_full(code):
         return False
-    if ahead_drop(&tail.ahead):
+    if ahead_drop(&tail.ahead) or free_files_drop(&tail.free_files):
         return True
     if tail.is_hasty:
         return False
@@ -331,7 +366,7 @@ cdef bint waits_for_room(tail_t *tail, int code) noexcept nogil:
 cdef int sync_file(tail_t *tail) noexcept nogil:
     cdef uint64_t begin = now_ns()
     if fdatasync(tail.fd) != 0:
-        return fail(tail, "sync", tail.segment, tail.offset, errno)
+        return fail(tail, "sync", tail.segment, tail_place(tail, tail.offset), errno)
     tail.sync_ns = now_ns() - begin
     return 0
 
@@ -353,59 +388,109 @@ cdef void make_mark(tail_t *tail, mark_t *mark, uint64_t batch_size) noexcept no
 
 cdef int cut_file(tail_t *tail) noexcept nogil:
     """Ends the file at tail.offset, and syncs that."""
-    if ftruncate(tail.fd, <int64_t>tail.offset) != 0:
-        return fail(tail, "truncate", tail.segment, tail.offset, errno)
-    tail.file_size = tail.written_to = tail.offset
+    cdef uint64_t size = tail_place(tail, tail.offset)
+    if ftruncate(tail.fd, <int64_t>size) != 0:
+        return fail(tail, "truncate", tail.segment, size, errno)
+    tail.file_size = tail.written_to = size
     return sync_file(tail)
 
 
 cdef int seal(tail_t *tail) noexcept nogil:
     """Proves all that stands before it, which is synced."""
+    cdef uint64_t after = tail_place(tail, tail.offset + MARK_SIZE)
     cdef mark_t mark
     make_mark(tail, &mark, 0)
     tail.parts[0].iov_base = &mark
     tail.parts[0].iov_len = MARK_SIZE
-    if write_parts(tail, 1, 0) != 0:
+    if add_stamps(tail, 1, after) < 0 or write_parts(tail, fill_page(tail, 1, after), 0) != 0:
         return -1
     tail.offset += MARK_SIZE
-    tail.file_size = max(tail.file_size, tail.offset)
-    tail.written_to = max(tail.written_to, tail.offset)
+    tail.file_size = max(tail.file_size, after)
+    tail.written_to = max(tail.written_to, after)
     return sync_file(tail)
 
 
-cdef int create_segment(tail_t *tail) noexcept nogil:
-    """A new segment that goes on from tail.end."""
-    cdef char name[NAME_ROOM]
+cdef int read_stamp(int fd, uint64_t *stamp) noexcept nogil:
+    """What a segment's header says of it; an errno, or 0."""
     cdef header_t header
-    cdef uint64_t segment = tail.end.last_index + 1
-    cdef uint64_t size = 0
+    cdef ssize_t size = pread(fd, &header, HEADER_SIZE, 0)
+    if size < 0:
+        return errno
+    if size != HEADER_SIZE or header.checksum != fnv1a_over(&header.first_index, HEADER_SIZE - CHECKED_FROM):
+        return EIO
+    stamp[0] = header.stamp
+    return 0
+
+
+cdef int open_segment(tail_t *tail, uint64_t segment) noexcept nogil:
+    """One that is there, to go on in; an errno, or 0."""
+    cdef char name[NAME_ROOM]
     segment_name(name, segment)
+    tail.segment = segment
+    tail.fd = openat(tail.directory_fd, name, O_RDWR | O_CLOEXEC)
+    return errno if tail.fd < 0 else read_stamp(tail.fd, &tail.stamp)
+
+
+cdef int create_segment(tail_t *tail) noexcept nogil:
+    """A new segment that goes on from tail.end: in a file of zeros, a free one, or a new one."""
+    cdef char name[NAME_ROOM]
+    cdef char free_name[NAME_ROOM]
+    cdef uint64_t former_stamp = 0
+    tail.segment = tail.end.last_index + 1
+    tail.stamp = stamp_of(tail.segment) if tail.may_reuse else 0
+    segment_name(name, tail.segment)
     tail.fd = named_ahead(tail, name)
-    if tail.fd >= 0:
-        size = tail.ahead.file_size
+    tail.file_size = tail.ahead.file_size if tail.fd >= 0 else 0
+    if tail.fd < 0:
+        former_stamp = open_free(tail, free_name)
     while tail.fd < 0:
         tail.fd = openat(tail.directory_fd, name, O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0o600)
         if tail.fd < 0 and not waits_for_room(tail, errno):
-            return fail(tail, "create", segment, 0, errno)
-    tail.segment = segment
-    tail.offset = 0
-    memset(&header, 0, sizeof(header))
+            return fail(tail, "create", tail.segment, 0, errno)
+    if write_header(tail, former_stamp) != 0:
+        return -1
+    # Not before: under a segment's name there is never the header of another.
+    while former_stamp and renameat(tail.directory_fd, free_name, tail.directory_fd, name) != 0:
+        if not waits_for_room(tail, errno):
+            return fail(tail, "create", tail.segment, 0, errno)
+    return sync_directory(tail)
+
+
+cdef uint64_t open_free(tail_t *tail, char *name) noexcept nogil:
+    """Makes a free file the open one, if there is one with stamps; gives that stamp, or 0."""
+    cdef struct_stat found
+    cdef uint64_t stamp = 0
+    while True:
+        tail.fd = free_files_take(&tail.free_files, name)
+        if tail.fd < 0:
+            return 0
+        if read_stamp(tail.fd, &stamp) == 0 and stamp not in (0, tail.stamp) and fstat(tail.fd, &found) == 0:
+            tail.file_size = <uint64_t>found.st_size
+            return stamp
+        tail_leave(tail)
+        unlinkat(tail.directory_fd, name, 0)
+
+
+cdef int write_header(tail_t *tail, uint64_t former_stamp) noexcept nogil:
+    """Begins the open file, which has tail.file_size bytes, and syncs that."""
+    cdef header_t header
     header.magic = HEADER_MAGIC
-    header.version = HEADER_VERSION
-    header.first_index = segment
+    header.version = 2 if tail.stamp else 1
+    header.first_index = tail.segment
     header.previous = tail.end.last_checksum
     header.previous_zxid = tail.end.last_zxid
     header.previous_time_ms = tail.end.last_time_ms
+    header.stamp = tail.stamp
+    header.former_stamp = former_stamp
     header.checksum = fnv1a_over(&header.first_index, HEADER_SIZE - CHECKED_FROM)
     tail.parts[0].iov_base = &header
     tail.parts[0].iov_len = HEADER_SIZE
-    if write_parts(tail, 1, 0) != 0:
+    tail.offset = 0
+    tail.file_size = tail.written_to = max(tail.file_size, <uint64_t>HEADER_SIZE)
+    if write_parts(tail, fill_page(tail, 1, HEADER_SIZE), 0) != 0:
         return -1
     tail.offset = HEADER_SIZE
-    tail.file_size = tail.written_to = max(size, <uint64_t>HEADER_SIZE)
-    if fsync(tail.fd) != 0:
-        return fail(tail, "sync", segment, 0, errno)
-    return sync_directory(tail)
+    return fail(tail, "sync", tail.segment, 0, errno) if fsync(tail.fd) != 0 else 0
 
 
 cdef int named_ahead(tail_t *tail, const char *name) noexcept nogil:
@@ -423,7 +508,7 @@ cdef int named_ahead(tail_t *tail, const char *name) noexcept nogil:
 
 cdef int end_file(tail_t *tail) noexcept nogil:
     """Ends the last segment exactly where its last batch ends, and closes it."""
-    if tail.file_size > tail.offset and cut_file(tail) != 0:
+    if tail.file_size > tail_place(tail, tail.offset) and cut_file(tail) != 0:
         return -1
     tail_leave(tail)
     return 0

@@ -15,7 +15,8 @@ Rule: identity is written last, and synced.  Where it stands everything else mus
 ever promised from this directory.  Directories are made with mode 0700, files with 0600.
 
 Format 1 named the members in the identity and had neither soundness nor members; such a directory becomes one of format 2 when it
-is opened, if --peers names the nodes that it names."""
+is opened, if --peers names the nodes that it names.  Format 3 is the same, but for segments of version 2 in its log: it keeps out
+the versions that would take those for damaged."""
 
 import errno
 import fcntl
@@ -33,7 +34,8 @@ from fastzk.storage.history import HistoryFile
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
-FORMAT_VERSION = 2
+FORMAT_VERSION = 2  # of a directory that is made
+STAMPED_FORMAT = 3
 LOG_NAME = "log"
 IDENTITY_NAME = "identity"
 LOCK_NAME = "lock"
@@ -46,7 +48,7 @@ _WRITTEN = (VOTE_NAME, IDENTITY_NAME, SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME)
 _BEGINNINGS = {LOCK_NAME, LOG_NAME, *_WRITTEN, *(name + NEW_SUFFIX for name in _WRITTEN), "lost+found"}
 # What is there only after the identity was.
 _LATER = {"history", SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
-_LINE = re.compile(rb"(fastzk 2 node (\d{1,9}) uid ([0-9a-f]{16})) check ([0-9a-f]{16})\n")
+_LINE = re.compile(rb"(fastzk [23] node (\d{1,9}) uid ([0-9a-f]{16})) check ([0-9a-f]{16})\n")
 _LINE_1 = re.compile(rb"fastzk 1 node (\d{1,9}) of (\d{1,3}(?:,\d{1,3})*) uid ([0-9a-f]{16})\n")
 _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
 _LINE_SIZE_MAX = 160
@@ -160,7 +162,7 @@ def whose(disk: Disk, path: str) -> tuple[int, int]:
     except TextDamaged as damaged:
         raise IdentityError(str(damaged)) from damaged
     if match is None or checksum(match[1], b"") != match[4]:
-        raise IdentityError(f"{file}: is not right, or of another format than {FORMAT_VERSION}; a start of the node says which")
+        raise IdentityError(f"{file}: is not right, or of a format that this version does not know; a start of the node says which")
     return int(match[2]), int(match[3], 16)
 
 
@@ -171,13 +173,15 @@ def identify(disk: Disk, path: str, node_id: int, voters: Sequence[int], members
         line = read_file(disk, file) if disk.exists(file) else b""
     except TextDamaged as damaged:
         raise IdentityError(str(damaged)) from damaged
-    is_unfinished = not line.endswith(b"\n") and len(line) < _LINE_SIZE_MAX and not line.startswith(b"fastzk 2")
+    is_unfinished = not line.endswith(b"\n") and len(line) < _LINE_SIZE_MAX and not line.startswith((b"fastzk 2", b"fastzk 3"))
     if is_unfinished and not _is_used(disk, path):
         _found(disk, path, node_id, members, new_uid)
         return Identity(new_uid, members)
     version = _VERSION.match(line)
-    if version and int(version[1]) > FORMAT_VERSION:
-        raise IdentityError(f"{path}: holds data of format {int(version[1])}, not of format {FORMAT_VERSION}")
+    if version and int(version[1]) > STAMPED_FORMAT:
+        raise IdentityError(
+            f"{path}: holds data of format {int(version[1])}, and this version is too old for that; start the one that wrote it"
+        )
     former = _LINE_1.fullmatch(line)
     match = _LINE.fullmatch(line)
     if former is None and (match is None or checksum(match[1], b"") != match[4]):
@@ -271,10 +275,15 @@ def _found(disk: Disk, path: str, node_id: int, members: bytes, uid: int) -> Non
     disk.sync_dir(path.rpartition("/")[0] or ("/" if path.startswith("/") else "."))
 
 
-def write_identity(disk: Disk, path: str, node_id: int, uid: int) -> None:
+def write_identity(disk: Disk, path: str, node_id: int, uid: int, version: int = FORMAT_VERSION) -> None:
     """The last file of a directory: all that it vouches for stands."""
-    head = f"fastzk {FORMAT_VERSION} node {node_id} uid {uid:016x}".encode()
+    head = f"fastzk {version} node {node_id} uid {uid:016x}".encode()
     replace_file(disk, path, IDENTITY_NAME, head + b" check " + checksum(head, b"") + b"\n")
+
+
+def may_hold_stamps(disk: Disk, path: str) -> bool:
+    """Whether a directory is of the format whose log may have segments of version 2."""
+    return read_file(disk, f"{path}/{IDENTITY_NAME}").startswith(b"fastzk %d " % STAMPED_FORMAT)
 
 
 def write_rules(disk: Disk, path: str, node_id: int, uid: int) -> None:

@@ -20,13 +20,16 @@ from fastzk.limits import BLOCKS_IN_FLIGHT_MAX, REPLAY_BYTES, SEGMENT_BYTES_MAX
 from fastzk.raft.membership import Membership
 from fastzk.raft.messages import Payload, Range
 from fastzk.storage._appender import Appender
-from fastzk.storage.disk import Disk, File
+from fastzk.storage.disk import Disk
+from fastzk.storage.segment_file import SegmentFile
 from fastzk.storage.segments import (
+    FREE_PREFIX,
     HEADER_SIZE,
     Cut,
     End,
     LogDamaged,
     Scan,
+    open_segment,
     pack_mark,
     scan,
     segment_name,
@@ -79,7 +82,7 @@ class SegmentLog:
         self.blocks = found.blocks
         # Where the writer goes on in the last segment.
         self.offset = found.offset
-        self._file: File | None = None
+        self._file: SegmentFile | None = None
         # Where recovery found the blocks that bring a membership.
         self._membership_indexes = found.memberships
 
@@ -92,10 +95,13 @@ class SegmentLog:
 
     @classmethod
     def adopt(cls, disk: Disk, directory: str, found: Scan) -> "SegmentLog":
-        """The log that scan() has found: cuts its torn tail, proves the rest by a seal.  Raises OSError."""
+        """The log that scan() has found: cuts its torn tail, proves the rest by a seal, removes free files.  Raises OSError."""
         assert found.damage is None, f"{found.damage}"
         if found.cut is not None and found.cut.is_removed:
             disk.remove(found.cut.file)
+        for name in disk.list(directory):
+            if name.startswith(FREE_PREFIX):
+                disk.remove(f"{directory}/{name}")
         # A process that was killed may have left pages unsynced; what is reported as logged from here on must not be.
         disk.sync_dir(directory)
         if found.segments:
@@ -200,7 +206,7 @@ class SegmentLog:
 
     def last_segment(self) -> tuple[int, int]:
         """(first index, bytes of the file) of the last segment; (0, 0) if there is none."""
-        return (self.segments[-1], self._open(self.segments[-1]).size()) if self.segments else (0, 0)
+        return (self.segments[-1], self._open(self.segments[-1]).file.size()) if self.segments else (0, 0)
 
     def end_at(self, index: int) -> tuple[int, End, int, int]:
         """(blocks kept, end, segment, offset) of this log if it ended with index, which ends a block or is start's."""
@@ -229,19 +235,20 @@ class SegmentLog:
         return block
 
     def _damaged(self, place: int, reason: str) -> LogDamaged:
-        return LogDamaged(self.path(self.blocks.segment[place]), self.blocks.offset[place], reason)
+        file = self._open(self.blocks.segment[place])
+        return LogDamaged(file.path, file.place(self.blocks.offset[place]), reason)
 
-    def _open(self, segment: int) -> File:
+    def _open(self, segment: int) -> SegmentFile:
         path = self.path(segment)
         if self._file is None or self._file.path != path:
             self.close()
-            self._file = self.disk.open(path)
+            self._file = open_segment(self.disk, path)
         return self._file
 
 
 def _seal(disk: Disk, directory: str, found: Scan) -> None:
     """Cuts what is torn and makes the rest of the last segment proven."""
-    file = disk.open(f"{directory}/{segment_name(found.segments[-1])}")
+    file = open_segment(disk, f"{directory}/{segment_name(found.segments[-1])}")
     try:
         if found.cut is not None and not found.cut.is_removed:
             file.truncate(found.offset)
@@ -266,6 +273,8 @@ class AppenderLike(Protocol):
     @property
     def lacks_room(self) -> bool: ...
     def keep_free(self, size: int) -> None: ...
+    def reuse_files(self) -> None: ...
+    def save_room(self, is_thrifty: bool) -> None: ...
     def hurry(self) -> None: ...
     def append(self, payloads: Sequence[Payload]) -> None: ...
     def cut(self, removed: Sequence[int], target: int, target_offset: int, end: tuple[int, int, int, int]) -> None: ...
@@ -337,6 +346,15 @@ class LogWriter:
     def keep_free(self, size: int) -> None:
         """So much of the disk something else needs first: what is queued waits rather than take it."""
         self._appender.keep_free(size)
+
+    def reuse_files(self) -> None:
+        """From now on new segments are of version 2, whose files are written over instead of removed.  Older versions take them
+        for damaged: the directory must keep those out by now."""
+        self._appender.reuse_files()
+
+    def save_room(self, is_thrifty: bool) -> None:
+        """Whether the disk is short of room: then no file is kept to be written over."""
+        self._appender.save_room(is_thrifty)
 
     @property
     def queued_index(self) -> int:

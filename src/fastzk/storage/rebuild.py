@@ -4,7 +4,8 @@ Rule: at each step a crash leaves a log that scan() takes and that ends no later
 
 from fastzk.storage.damaged_files import DamagedFiles
 from fastzk.storage.disk import Disk, File
-from fastzk.storage.segments import HEADER_SIZE, READ_BYTES, End, Scan, pack_header, pack_mark, segment_name
+from fastzk.storage.segment_file import SegmentFile
+from fastzk.storage.segments import HEADER_SIZE, READ_BYTES, End, Scan, open_segment, pack_header, pack_mark, segment_name
 
 
 def keep_prefix(disk: Disk, evidence: DamagedFiles, path: str, found: Scan) -> None:
@@ -12,10 +13,11 @@ def keep_prefix(disk: Disk, evidence: DamagedFiles, path: str, found: Scan) -> N
 
     The part is written beside it and renamed: what the medium does not give back any more is not written on."""
     part = evidence.beside(path, "kept")
-    old = disk.open(path)
-    new = disk.open(part, create=True)
+    old = open_segment(disk, path)
+    new = SegmentFile(disk.open(part, create=True))
+    new.stamp = old.stamp
     try:
-        _copy(old, new, found.offset)
+        _copy(old.file, new.file, old.place(found.offset))
         new.write(found.offset, pack_mark(found.offset, found.end.last_checksum, 0))
         new.sync()
     finally:

@@ -24,7 +24,7 @@ from fastzk.storage.disk import Disk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
-from fastzk.storage.segments import End, LogDamaged, Scan, examine, segment_names
+from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, segment_names
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
@@ -255,7 +255,7 @@ class _Recovery:
         segments = self.found.segments
         path = f"{self.log_path}/log.{segments[0]:016x}"
         self.losses.append(LogDamaged(path, 0, reason))
-        listed = [f"{self.log_path}/{name}" for name in self.disk.list(self.log_path)]
+        listed = [f"{self.log_path}/{name}" for name in self.disk.list(self.log_path) if not name.startswith(FREE_PREFIX)]
         self.aside += [name for name in reversed(listed) if name not in self.aside]
         self.is_log_dropped = True
         self.restart = self.snapshot.end if self.snapshot else None

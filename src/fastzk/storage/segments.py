@@ -8,7 +8,8 @@ Rule: a torn tail is what a crash can have left of the last batch, and nothing e
 raises LogDamaged with its file and offset; examine() gives what is right before it instead.
 
 A mark is written only after all before it is synced, so it proves what stands before it; and what a crash leaves of a
-batch is, sector by sector, the new bytes or the zeros that were there before."""
+batch is, sector by sector, the new bytes or the zeros that were there before.  What a file that is written over had there
+reads as zeros (segment_file.py)."""
 
 import errno
 import struct
@@ -20,14 +21,16 @@ from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
 from fastzk.storage._columns import add_block
 from fastzk.storage._scan import take_records
 from fastzk.storage._tail import fnv1a
-from fastzk.storage.disk import Disk, File
+from fastzk.storage.disk import Disk
+from fastzk.storage.segment_file import SECTOR as SECTOR
+from fastzk.storage.segment_file import SegmentFile
 from fastzk.wire.blocks import BLOCK_MEMBERS
 
-SECTOR = 512  # a disk writes this much, aligned, wholly or not at all
 READ_BYTES = 1 << 20  # a scan holds this much of a file, or one block if that is larger
 
 HEADER_MAGIC = 0x6753_7A46
 HEADER_VERSION = 1
+STAMPED_VERSION = 2
 HEADER_SIZE = 64
 MARK_MAGIC = 0x316B_724D
 MARK_SIZE = 40
@@ -41,6 +44,7 @@ _MARK = struct.Struct("<IIQQQQ")
 assert (_HEADER.size, _MARK.size) == (HEADER_SIZE, MARK_SIZE)
 
 _NAME_PREFIX = "log."
+FREE_PREFIX = "free."  # of a file that waits to be written over (_free_files.pxd)
 _ZEROS = bytes(READ_BYTES)
 
 
@@ -109,23 +113,39 @@ def segment_name(first_index: int) -> str:
     return f"{_NAME_PREFIX}{first_index:016x}"
 
 
-def pack_header(end: End) -> bytes:
-    """The header of the segment that goes on from `end`."""
-    fields = (end.last_index + 1, end.last_checksum, end.last_zxid, end.last_time_ms, 0, 0)
+def pack_header(end: End, stamp: int = 0, former_stamp: int = 0) -> bytes:
+    """The header of the segment that goes on from `end`; with a stamp it is of version 2."""
+    fields = (end.last_index + 1, end.last_checksum, end.last_zxid, end.last_time_ms, stamp, former_stamp)
     checksum = fnv1a(_HEADER.pack(0, 0, 0, *fields)[CHECKED_FROM:])
-    return _HEADER.pack(HEADER_MAGIC, HEADER_VERSION, checksum, *fields)
+    return _HEADER.pack(HEADER_MAGIC, STAMPED_VERSION if stamp else HEADER_VERSION, checksum, *fields)
 
 
 def unpack_header(data: bytes) -> End | None:
     """What the segment goes on from; None if this is no right header."""
     if len(data) < HEADER_SIZE:
         return None
-    magic, version, checksum, first_index, previous, zxid, time_ms, _, _ = _HEADER.unpack_from(data)
-    if magic != HEADER_MAGIC or version != HEADER_VERSION or not first_index:
+    magic, version, checksum, first_index, previous, zxid, time_ms, stamp, _ = _HEADER.unpack_from(data)
+    if magic != HEADER_MAGIC or version != (STAMPED_VERSION if stamp else HEADER_VERSION) or not first_index:
         return None
     if fnv1a(data[CHECKED_FROM:HEADER_SIZE]) != checksum:
         return None
     return End(first_index - 1, zxid, time_ms, previous)
+
+
+def open_segment(disk: Disk, path: str) -> SegmentFile:
+    """A segment's file, to be read and written as its header says."""
+    file = SegmentFile(disk.open(path))
+    try:
+        _take_stamps(file, file.read(0, HEADER_SIZE))
+    except BaseException:
+        file.close()
+        raise
+    return file
+
+
+def _take_stamps(file: SegmentFile, header: bytes) -> None:
+    if unpack_header(header) is not None:
+        file.stamp, file.former_stamp = _HEADER.unpack_from(header)[-2:]
 
 
 def pack_mark(offset: int, previous: int, batch_size: int) -> bytes:
@@ -236,7 +256,7 @@ def examine(disk: Disk, directory: str, names: list[str]) -> Scan:
     if names:
         disk.settle(f"{directory}/{names[-1]}")
     for place, name in enumerate(names):
-        file = disk.open(f"{directory}/{name}")
+        file = SegmentFile(disk.open(f"{directory}/{name}"))
         try:
             _SegmentScan(found, file, int(name[4:], 16), is_last=place == len(names) - 1).run()
         except LogDamaged as damage:
@@ -250,7 +270,7 @@ def examine(disk: Disk, directory: str, names: list[str]) -> Scan:
 class _SegmentScan:
     """One segment being read."""
 
-    def __init__(self, found: Scan, file: File, first_index: int, *, is_last: bool) -> None:
+    def __init__(self, found: Scan, file: SegmentFile, first_index: int, *, is_last: bool) -> None:
         self.found = found
         self.file = file
         self.first_index = first_index
@@ -259,6 +279,9 @@ class _SegmentScan:
         # The piece of the file in memory.
         self.chunk = memoryview(b"")
         self.chunk_offset = 0
+        # No record of it that ends later is right, though a client's zeros and those of a sector that was not written are alike:
+        # the log must not go on in a sector without its stamp.
+        self.written_to = 0
         # Where the last batch ends according to its mark; 0 before the first mark.
         self.batch_end = 0
 
@@ -266,21 +289,24 @@ class _SegmentScan:
         """Bytes of the file from offset on, fewer only at its end."""
         at = offset - self.chunk_offset
         if at < 0 or at + size > len(self.chunk):
-            self.chunk = memoryview(self.read(offset, max(size, READ_BYTES)))
-            self.chunk_offset, at = offset, 0
+            data, self.written_to = self.read_written(offset, max(size, READ_BYTES))
+            self.chunk, self.chunk_offset, at = memoryview(data), offset, 0
         return self.chunk[at : at + size]
 
     def read(self, offset: int, size: int) -> bytes:
+        return self.read_written(offset, size)[0]
+
+    def read_written(self, offset: int, size: int) -> tuple[bytes, int]:
         """Raises LogDamaged for what the medium does not give back."""
         try:
-            return self.file.read(offset, size)
+            return self.file.read_written(offset, size)
         except OSError as error:
             if error.errno != errno.EIO:
                 raise
             raise self.damaged(offset, "cannot be read from the disk (EIO)") from error
 
     def damaged(self, offset: int, reason: str) -> LogDamaged:
-        return LogDamaged(self.file.path, offset, reason)
+        return LogDamaged(self.file.path, self.file.place(offset), reason)
 
     def run(self) -> None:
         """Reads the segment to its end, which it leaves in `found`."""
@@ -319,13 +345,14 @@ class _SegmentScan:
         """Takes the records that are right, chunk after chunk; gives the offset of the first other one."""
         while True:
             self.peek(offset, BLOCK_HEAD)
-            self.batch_end = take_records(self.found, self.first_index, self.chunk, self.chunk_offset, self.batch_end)
+            written = self.chunk[: self.written_to - self.chunk_offset]
+            self.batch_end = take_records(self.found, self.first_index, written, self.chunk_offset, self.batch_end)
             if self.found.offset == offset:
                 return offset
             offset = self.found.offset
 
     def _take_header(self) -> bool:
-        data = bytes(self.peek(0, HEADER_SIZE))
+        data = self.read(0, HEADER_SIZE)
         start, found = unpack_header(data), self.found
         if start is None:
             is_torn = self.size < HEADER_SIZE or self._is_zero(0, self.size)
@@ -342,20 +369,23 @@ class _SegmentScan:
         if not found.segments:
             found.start = replace(start)
         found.end = start
+        _take_stamps(self.file, data)
+        self.size = self.file.size()
         return True
 
     def _read_block(self, offset: int, head: bytes) -> BlockInfo | None:
         magic, size = struct.unpack_from("<II", head) if len(head) == BLOCK_HEAD else (0, 0)
         if magic != BLOCK_MAGIC or not BLOCK_HEAD <= size <= self.batch_end - offset:
             return None
+        data = self.peek(offset, size)
         try:
-            return check(self.peek(offset, size))
+            return check(data) if offset + size <= self.written_to else None
         except BlockDamaged:
             return None
 
     def _judge(self, offset: int) -> None:
         """No right record stands at offset: the end, a torn tail, or damage."""
-        is_batch_whole = offset >= self.batch_end
+        is_batch_whole, place = offset >= self.batch_end, self.file.place
         if not self.is_last:
             if offset != self.size or not is_batch_whole:
                 raise self.damaged(offset, "no right record, and it is not the last segment")
@@ -364,16 +394,16 @@ class _SegmentScan:
             return
         behind = self._find_mark(offset + 8)
         if behind is not None:
-            raise self.damaged(offset, f"no right record, though what stands here was synced before offset {behind}")
+            raise self.damaged(offset, f"no right record, though what stands here was synced before offset {place(behind)}")
         record_end = offset + MARK_SIZE if is_batch_whole else self.batch_end
-        reason = "no right mark" if is_batch_whole else f"the batch goes on to {self.batch_end}"
+        reason = "no right mark" if is_batch_whole else f"the batch goes on to {place(self.batch_end)}"
         if self.size < record_end:
-            reason += f", the file ends at {self.size}"
+            reason += f", the file ends at {place(self.size)}"
         elif not self._has_zero_part(offset, record_end):
             raise self.damaged(offset, "no right record, though every sector of it was written")
         elif not is_batch_whole and not self._is_zero(record_end, self.size):
             raise self.damaged(record_end, "there is something behind the last batch")
-        self.found.cut = Cut(self.file.path, offset, self.size - offset, reason)
+        self.found.cut = Cut(self.file.path, place(offset), place(self.size) - place(offset), reason)
 
     def _is_zero(self, start: int, stop: int) -> bool:
         while start < stop:
@@ -386,7 +416,7 @@ class _SegmentScan:
     def _has_zero_part(self, start: int, stop: int) -> bool:
         """Whether what some sector has between start and stop is all zeros."""
         while start < stop:
-            following = min(stop, (start // SECTOR + 1) * SECTOR)
+            following = min(stop, self.file.sector_end(start))
             if not any(self.peek(start, following - start)):
                 return True
             start = following

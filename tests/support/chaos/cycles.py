@@ -63,7 +63,7 @@ def cycle(run: Run, kind: str, random: Random) -> None:
     else:
         victims = [random.choice(site.nodes)]
     if kind in ("lossy", "all"):
-        _await_unsynced(victims)
+        await_unsynced(victims)
     run.fault(f"kill-{kind}" if kind != "kill" else kind, target=",".join(node.name for node in victims))
     kill_at_once(victims)
     run.site.start_all()
@@ -128,7 +128,7 @@ def kill_at_once(nodes: Iterable[ChaosNode]) -> None:
         node.settle()
 
 
-def _await_unsynced(nodes: Iterable[ChaosNode]) -> None:
+def await_unsynced(nodes: Iterable[ChaosNode]) -> None:
     """Makes disks slow, and returns when each has something that is written and not synced."""
     controls = [node.disk.control for node in nodes]
     for control in controls:

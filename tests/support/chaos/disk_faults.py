@@ -189,7 +189,7 @@ def damage(node: ChaosNode, how: str, random: Random) -> dict[str, object]:
 
 def damageable(data_dir: Path) -> list[Path]:
     """Log, snapshots and vote."""
-    files = [path for folder in ("log", "snapshots") for path in sorted((data_dir / folder).glob("*"))]
+    files = [path for names in ("log/log.*", "snapshots/snapshot.*") for path in sorted(data_dir.glob(names))]
     return [*files, data_dir / "vote"]
 
 

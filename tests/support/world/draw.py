@@ -63,11 +63,12 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("deposed", 0.0),
     ("heard_late", 0.0),
     ("moved", 0.0),
+    ("written_over", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
-HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved")
+HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved", "written_over")
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
 STAYING = 3
 
@@ -142,6 +143,7 @@ class Draw:
     deposed: float = 0.0
     heard_late: float = 0.0
     moved: float = 0.0
+    written_over: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
     outage_us: int = 500_000
@@ -287,6 +289,9 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.voters = 3  # of more, no follower commits by itself
     if drawn.moved:
         drawn.moved, drawn.readers, drawn.reads = 1.5, 0, 0.1  # each is over in a second, and only writes can come late
+    if drawn.written_over:
+        drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 12_000
+        drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0

@@ -16,6 +16,7 @@ ones hide.
     lagging rot     a byte of a node's log changes, likewise
     deposed         a leader is cut off, and goes on taking writes; the others elect another one, and take snapshots soon
     overtaking      a node loses its disk, and the others take snapshots sooner than it can fetch one
+    written over    logs go on in the files of their old segments all the time, and the power goes while they do
 
 Rule: they come at the rates that their world has drawn, and the nemesis (faults.py) plans them."""
 
@@ -78,6 +79,7 @@ class Hardships:
             ("deposed", draw.deposed, self._depose),
             ("heard late", draw.heard_late, self._hear_late),
             ("moved", draw.moved, self._move),
+            ("written over", draw.written_over, self._tear),
         ]
 
     @property
@@ -122,6 +124,13 @@ class Hardships:
         self._nemesis.say("sync to fail", f"{host.node_id}: operation {operation} of its disk fails, and later its power")
         host.disk.fail_at(operation, errno.EIO)
         self._after(self._random.randrange(SECOND_US // 4, 6 * SECOND_US), host.crash, "some time after a failed sync")
+
+    def _tear(self) -> None:
+        host = self._any()
+        if host.is_up and host.files_reused:
+            operation = self._random.randrange(1, 8)
+            self._nemesis.say("power armed in a file written over", f"{host.node_id}: it will go at operation {operation}")
+            host.disk.stop_at(operation)
 
     def _copy(self) -> None:
         """Somebody copies a directory, of a node that runs or not, and puts it back later."""

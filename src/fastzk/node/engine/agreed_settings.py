@@ -85,7 +85,7 @@ class AgreedSettings:
                 logger.info("all members are of this version; `fastzk finalize` has its rules hold, and ends the way back")
                 self._has_told = True
         # Versions that know no rules take a change for older than its clock when that has fallen.
-        return self._set_clock(now_ms, wall_ms, membership, may_fall=are_settled)
+        return self._set_clock(now_ms, wall_ms, membership, may_fall=self._machine.rules > 0)
 
     def lacking(self, membership: Membership, now_ms: int) -> list[int]:
         """The members that do not say, or have not said of late, that they know the newest rules; none once these hold."""

@@ -50,6 +50,7 @@ cdef class NodeCore:
     cdef object _fetching
     cdef object _slow_disk
     cdef object _trees
+    cdef object _log_format
     cdef readonly Proposing proposing
     cdef Pending _pending
     cdef bint _was_leader

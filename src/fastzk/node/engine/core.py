@@ -35,6 +35,7 @@ from fastzk.node.engine.disk_tasks import DiskTasks, SoundnessBeside
 from fastzk.node.engine.divergence import Diverged, Trees
 from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.leader_duties import LeaderDuties
+from fastzk.node.engine.log_format import LogFormat
 from fastzk.node.engine.log_history import LogHistory
 from fastzk.node.engine.log_matching import LogMatching
 from fastzk.node.engine.logged_members import LoggedMembers
@@ -87,6 +88,7 @@ class NodeCore:
         self.writer = LogWriter(
             self.log, world.make_appender(self.log), world.nodes.acks, segment_bytes_max=file_bytes(world, directory)
         )
+        self._log_format = LogFormat(config, world, self.writer, self.files)
         self.machine, base = loaded(config, world, arena, store, found.snapshot)
         self._logged_members = LoggedMembers(base, self.log)
         self._members_file = CheckedText(world.disk, directory, MEMBERS_NAME, config.node_id, world.uid)
@@ -247,6 +249,7 @@ class NodeCore:
     def _tend(self) -> None:
         """What is in no hurry.  Raises LogFailed if the log thread has failed at what it does while nobody writes."""
         self.writer.raise_failure()
+        self._log_format.tend(self.machine.rules)
         if self.snapshots.save_room(self.agreed_room.look(self.snapshots.written())):
             self._nodes.send_all(self._present())
         self._trees.compare(self.peer.membership.voters, self._now_ms)

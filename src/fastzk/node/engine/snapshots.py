@@ -133,6 +133,7 @@ class Snapshots:
         if room.log_bytes and not self._thrifty_bytes:
             self._is_purge_due = True
         self._thrifty_bytes, self._room, self._is_urgent = room.log_bytes, room.snapshot_bytes, room.is_urgent
+        self._writer.save_room(bool(room.log_bytes))
         self._keep_free()
         return room.is_news
 
