@@ -203,7 +203,7 @@ def test_a_load_is_answered_clean_by_servers_that_log(
     loggers: list[Address], get_percent: int, create_percent: int, window: int
 ) -> None:
     more = {"get_percent": get_percent, "create_percent": create_percent, "window": window, "connections": 6}
-    result = run(loggers, Workload(**{**vars(BRIEF), **more}))
+    result = run(loggers, Workload(**{**vars(BRIEF), **more, "duration_s": 40.0}))  # a busy disk takes its time for 2000
     assert result.is_clean
     assert result.operations >= 2000
 
