@@ -266,9 +266,7 @@ class Model:
             return IGNORED
         if self.rules and self.past.may_have_ended(entry.session_id, entry.attach_zxid):
             return Outcome(SESSION_MOVED)
-        if self.room.has_none_for_a_session(len(self.sessions)):
-            return Outcome(SYSTEM_ERROR)
-        if entry.session_id == 0 or entry.session_id == 1 << 63 or entry.session_id >> 56 == 0xFF:
+        if entry.session_id in (0, 1 << 63) or entry.session_id >> 56 == 0xFF or self.room.is_taken_by(len(self.sessions)):
             return Outcome(SYSTEM_ERROR)
         timeout_ms = int.from_bytes(entry.body[:4], "big")
         session = Session(entry.body[4:20], timeout_ms, zxid, entry.serial)

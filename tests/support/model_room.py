@@ -69,7 +69,7 @@ class Room:
         if self.is_closed or (self.bytes and counted(znodes, sessions) + more > self.bytes):
             raise WriteError(SYSTEM_ERROR)
 
-    def has_none_for_a_session(self, sessions: int) -> bool:
+    def is_taken_by(self, sessions: int) -> bool:
         """Whether so many take more than the half that is theirs; their remembered results are not counted here."""
         return bool(self.bytes) and sessions * SESSION_COST > self.bytes // 2
 

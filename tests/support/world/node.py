@@ -299,11 +299,6 @@ class Host:
         self._appender.on_cut = lambda: self.world.count("log cut")
         return self._appender
 
-    @property
-    def files_reused(self) -> int:
-        """How many its log has written over since it was started."""
-        return self._appender.reused
-
     # --- turns
 
     def plan_turn(self) -> None:
