@@ -16,7 +16,7 @@ import stage
 from fastzk.testing.ensemble import Ensemble, Node, node_command
 from scenarios import failover, memory, restart
 from support.aged import first_read, grow
-from turns import Load, Pace, let_disks_rest, over_tcp
+from turns import Load, Outcome, Pace, let_disks_rest, over_tcp
 
 PAIRS = 12
 KILL_PAIRS = 100  # a gap is a few of the scheduler's slices, so that one in two differs by a quarter
@@ -33,6 +33,8 @@ LOADS = [
     Load("setData", connections=1, window=1),
     Load("create", window=20),
 ]
+# Until then the oldest snapshots and the log behind them go, as they do all the time under load that lasts; a turn sees that twice.
+LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
 # Takes one figure of one version, in the pair of that number.
 Take = Callable[[int], float]
 
@@ -54,6 +56,12 @@ def compare(what: str, takes: Sequence[Take], pairs: int) -> None:
     for pair in range(1, pairs + 1):
         for figures, take in list(zip((before, now), takes, strict=True))[:: 1 if pair % 2 else -1]:
             figures.append(take(pair))
+    tell(what, before, now)
+
+
+def tell(what: str, before: Sequence[float], now: Sequence[float]) -> None:
+    """Prints the row of these pairs."""
+    pairs = len(now)
     ratios = [new / old for old, new in zip(before, now, strict=True)]
     low, middle, high = statistics.quantiles(ratios, method="inclusive") if pairs > 1 else ratios * 3
     spread = f" ({low:.2f} to {high:.2f}; {pairs} pairs)" if pairs > 1 else ""
@@ -74,6 +82,35 @@ def compare_loads(former: Path, scale: float) -> None:
             what = f"one {load.op} after the other, p50, µs" if load.window == 1 else f"{load.op}, pipelined, per second"
             pairs, turn_s = (ONE_READ_PAIRS, ONE_READ_TURN_S) if load == ONE_READ else (PAIRS, TURN_S)
             compare(what, [partial(take, ensemble, load, turn_s) for ensemble in ensembles], stage.scaled(pairs, scale))
+
+
+def compare_lasting(former: Path, scale: float) -> None:
+    """Pipelined setData that go on through several snapshots; and the restart of a node that is killed after such a load."""
+    pairs = stage.scaled(LASTING_PAIRS, scale)
+
+    def write(ensemble: Ensemble, seconds: float, pair: int) -> Outcome:
+        return over_tcp(stage.leader_first(ensemble))(Load("setData"), Pace.at(scale * seconds / Pace.seconds), pair)
+
+    def take_rate(ensemble: Ensemble, waits_ms: list[float], pair: int) -> float:
+        outcome = write(ensemble, LASTING_TURN_S, pair)
+        waits_ms.append((outcome.p999_us or 0) / 1000)
+        return outcome.per_second
+
+    def take_restart(ensemble: Ensemble, pair: int) -> float:
+        write(ensemble, LASTING_TURN_S / 2, pair)
+        ensemble.node(1).kill9()
+        return 1000 * first_read(ensemble.node(1), "/")
+
+    with both(former, 3) as ensembles:
+        for ensemble in ensembles:
+            write(ensemble, LASTING_WARM_UP_S, 0)
+        waits: tuple[list[float], list[float]] = [], []
+        compare("setData that last, per second", [partial(take_rate, *each) for each in zip(ensembles, waits, strict=True)], pairs)
+        tell("the same, p99.9, ms", *waits)
+    with both(former, 1) as ensembles:
+        for ensemble in ensembles:
+            write(ensemble, LASTING_WARM_UP_S / 2, 0)
+        compare("first read after a kill behind them, ms", [partial(take_restart, ensemble) for ensemble in ensembles], pairs)
 
 
 def compare_failover(former: Path, scale: float) -> None:
@@ -124,7 +161,13 @@ def compare_memory(former: Path, scale: float) -> None:
             compare(f"{of} for each of {znodes:,} znodes, bytes", [partial(take, node, of) for node in nodes], 1)
 
 
-PARTS = {"loads": compare_loads, "failover": compare_failover, "restart": compare_restart, "memory": compare_memory}
+PARTS = {
+    "loads": compare_loads,
+    "lasting": compare_lasting,
+    "failover": compare_failover,
+    "restart": compare_restart,
+    "memory": compare_memory,
+}
 
 
 def main() -> None:

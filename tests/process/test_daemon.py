@@ -156,7 +156,7 @@ def test_a_data_directory_of_another_node(disk: Path) -> None:
         assert node.stop() == 0
         other, other_text = run("--id", "2", "--data-dir", str(node.data_dir), *ports())
         identity = node.data_dir / "identity"
-        identity.write_text(identity.read_text().replace("fastzk 2", "fastzk 9"))
+        identity.write_text("fastzk 9" + identity.read_text()[len("fastzk 9") :])
         version, version_text = run("--data-dir", str(node.data_dir), *ports())
     assert_one_line(in_use, in_use_text, str(node.data_dir))
     assert_one_line(other, other_text, str(node.data_dir), "1", "2")

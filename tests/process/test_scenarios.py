@@ -197,7 +197,8 @@ def test_a_node_comes_back_under_load(notes: Notes) -> None:
     with stage.nodes(3) as ensemble:
         larger.measure(notes, ensemble, 10, TINY)
     for measure in MEASURES["larger"]:
-        assert min(notes.values(measure, nodes=3, znodes=10)) > 0, measure
+        least = min(notes.values(measure, nodes=3, znodes=10))
+        assert least >= 0 if measure == "stolen_percent" else least > 0, measure  # a quiet host takes nothing
 
 
 @process
@@ -299,7 +300,7 @@ def test_two_versions_go_first_in_turns_and_are_compared_pair_by_pair(capsys: py
 @process
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(("part", "rows"), [("loads", 6), ("failover", 2), ("restart", 2), ("memory", 3)])
+@pytest.mark.parametrize(("part", "rows"), [("loads", 6), ("lasting", 3), ("failover", 2), ("restart", 2), ("memory", 3)])
 def test_the_former_version_is_the_one_that_is_named(
     part: str, rows: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -57,15 +57,15 @@ def grow(data_dir: Path, znodes: int, blocks: int = 0, behind: int = 0) -> None:
         directory.close()
 
 
-def first_read(node: Node) -> float:
-    """Starts the node; seconds until it has answered a read.  Raises TimeoutError."""
+def first_read(node: Node, path: str = "") -> float:
+    """Starts the node; seconds until it has answered a read, of the first znode that grow() makes or of this one.  Raises TimeoutError."""
     begin = time.perf_counter()
     node.start()
     while time.perf_counter() - begin < SERVE_S_MAX:
         # Before it serves it refuses, or closes what it has accepted.
         with suppress(OSError, EOFError), RawClient(node.zk, timeout_s=SERVE_S_MAX) as raw:
             raw.connect()
-            assert raw.call(GetData(path_of(0), False)).err == 0
+            assert raw.call(GetData(path or path_of(0), False)).err == 0
             return time.perf_counter() - begin
         time.sleep(POLL_S)
     raise TimeoutError(f"no read is answered within {SERVE_S_MAX:g} s\n{node.log_tail()}")
