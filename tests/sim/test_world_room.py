@@ -110,3 +110,25 @@ def test_room_is_not_made_for_a_snapshot_that_only_has_its_name() -> None:
     world.run_for(4)
     assert store.list() == [own, named]
     assert 1 < host.core.log.first_index <= own + 1
+
+
+def test_free_files_go_after_a_crash_and_when_the_disk_is_short_of_room() -> None:
+    def often(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=20, kept=1), 1000
+
+    def free(host: Host) -> list[str]:
+        return [path for path in host.disk.paths() if "/free." in path]
+
+    world = Calm(often)
+    world.write(seconds=3, rate=25)
+    world.run_for(2)
+    crashed, filled = world.followers()
+    assert free(crashed)
+    left = {*free(crashed)}
+    crashed.crash("and comes back")
+    fill([filled], 100 * MIB)
+    world.run_for(10)
+    world.write(seconds=1, rate=2)
+    assert not left & {*free(crashed)}
+    assert not free(filled)
+    assert free(world.leader_host())

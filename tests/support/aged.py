@@ -58,7 +58,7 @@ def grow(data_dir: Path, znodes: int, blocks: int = 0, behind: int = 0) -> None:
 
 
 def first_read(node: Node, path: str = "") -> float:
-    """Starts the node; seconds until it has answered a read, of the first znode that grow() makes or of this one.  Raises TimeoutError."""
+    """Starts the node; seconds until it has answered a read, of this path or of what grow() makes.  Raises TimeoutError."""
     begin = time.perf_counter()
     node.start()
     while time.perf_counter() - begin < SERVE_S_MAX:

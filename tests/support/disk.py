@@ -120,6 +120,11 @@ class SimulatedFile:
         assert self._boots == self._disk.boots, f"{self.path} was opened before the crash"
         return bytes(self._inode.now[offset : offset + size])
 
+    def read_into(self, offset: int, buffer: bytearray) -> int:
+        data = self.read(offset, len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
     def write(self, offset: int, data: bytes) -> None:
         try:
             self._operation()

@@ -126,16 +126,6 @@ def test_free_files_that_were_removed_or_replaced_are_done_without(log: Log, tmp
     assert (tmp_path / "elsewhere").read_bytes() == content
 
 
-def test_a_start_removes_what_a_kill_has_left(log: Log) -> None:
-    log.add(3)
-    log.purge()
-    copy = log.directory.with_name("copy")
-    subprocess.run(["cp", "-r", log.directory, copy], check=True)
-    assert len(list(copy.glob("free.*"))) == 2
-    SegmentLog.open(RealDisk(), str(copy))
-    assert not list(copy.glob("free.*"))
-
-
 def test_no_more_than_sixteen_are_kept(log: Log) -> None:
     log.add(20)
     log.purge()

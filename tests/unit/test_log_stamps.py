@@ -13,7 +13,7 @@ import pytest
 
 from fastzk._core.apply.blocks import make_entry, seal
 from fastzk.raft.messages import Range
-from fastzk.storage._stamps import offset_of, place_of, stamp_for, stamped, unstamped
+from fastzk.storage._stamps import offset_of, place_of, stamp_for, stamped, unstamp
 from fastzk.storage.damaged_files import DamagedFiles
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogDamaged, LogWriter, SegmentLog
@@ -186,7 +186,9 @@ def test_the_bytes_are_those_of_the_document() -> None:
     assert [place_of(offset) for offset in (64, 512, 513, 1016, 1017)] == [64, 512, 521, 1024, 1033]
     assert [offset_of(place) for place in (64, 512, 516, 520, 521, 1024)] == [64, 512, 512, 512, 513, 1016]
     sectors = [STAMP + b"n" * 504, former.to_bytes(8, "little") + b"o" * 504, bytes(512), bytes(8) + b"x\0" * 252]
-    assert unstamped(b"".join(sectors), 512, 520, stamp, former) == (b"n" * 496 + bytes(1008) + b"y\0" * 252, 1016)
+    records = bytearray().join(sectors)
+    assert unstamp(records, 512, 520, stamp, former) == 1016
+    assert records == b"n" * 496 + bytes(1008) + b"y\0" * 252
 
 
 def test_no_changed_byte_makes_a_stamp_that_of_a_segment_near_by() -> None:

@@ -1,9 +1,10 @@
 """Bodies of _stamps.pxd, and the same for Python."""
 
+from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from fastzk._core.memory.layout cimport FZ_ASSERT
 from libc.stdint cimport uint64_t
-from libc.string cimport memcpy, memset
+from libc.string cimport memcpy, memmove, memset
 from posix.uio cimport iovec
 
 
@@ -25,7 +26,7 @@ cdef void stamp_parts(char *to, const iovec *parts, int count, uint64_t offset, 
                 memcpy(to, &stamp, STAMP_SIZE)
                 to, room = to + STAMP_SIZE, SECTOR_RECORDS
             size = min(left, room)
-            memcpy(to, at, size)
+            memmove(to, at, size)       # of memcpy() the compiler makes a `rep movs` here, which is slower
             to, at, left, room = to + size, at + size, left - size, room - size
 
 
@@ -59,23 +60,22 @@ def stamped(bytes records not None, uint64_t offset, uint64_t stamp):
     return written
 
 
-def unstamped(bytes sectors not None, uint64_t place, uint64_t offset, uint64_t stamp, uint64_t former_stamp):
-    """The records from offset on in what was read at `place`, where the sector of that offset begins; and the offset up to which
-    their sectors have this stamp.
+def unstamp(bytearray sectors not None, uint64_t place, uint64_t offset, uint64_t stamp, uint64_t former_stamp):
+    """Makes what was read at `place`, where the sector of this offset begins, the records from there on; gives the offset up to
+    which their sectors have this stamp.  In place: a second buffer would be fresh memory, which takes longer than all the rest.
 
     A sector of the file's former use gives zeros.  One of neither use gives other bytes than it has, so that no checksum holds, and
     zeros where it has them: that is what a sector is that was never written."""
-    cdef const char *sector = PyBytes_AS_STRING(sectors)
-    cdef uint64_t end = records_before(place + <uint64_t>len(sectors))
-    cdef size_t left = end - offset if end > offset else 0
+    cdef char *to = PyByteArray_AS_STRING(sectors)
+    cdef const char *sector = to
+    cdef uint64_t end = max(records_before(place + <uint64_t>len(sectors)), offset)
+    cdef size_t left = end - offset
     cdef size_t begin = stamped_place(offset + 1) - 1 - place
     cdef size_t size, i
     cdef uint64_t found = stamp
-    cdef uint64_t stamped_to = offset + left
+    cdef uint64_t stamped_to = end
     if place % SECTOR or begin >= SECTOR:
         raise ValueError(f"offset {offset} is not in the sector at {place}")
-    records = PyBytes_FromStringAndSize(NULL, <Py_ssize_t>left)
-    cdef char *to = PyBytes_AS_STRING(records)
     while left:
         size = min(left, SECTOR - begin)
         if place:
@@ -83,7 +83,7 @@ def unstamped(bytes sectors not None, uint64_t place, uint64_t offset, uint64_t 
         if found != stamp:
             stamped_to = min(stamped_to, end - left)
         if found == stamp:
-            memcpy(to, sector + begin, size)
+            memmove(to, sector + begin, size)
         elif found == former_stamp and former_stamp:
             memset(to, 0, size)
         else:
@@ -91,4 +91,5 @@ def unstamped(bytes sectors not None, uint64_t place, uint64_t offset, uint64_t 
                 to[i] = <char>(<unsigned char>sector[begin + i] % 255 + 1 if sector[begin + i] else 0)
         sector, place, begin = sector + SECTOR, place + SECTOR, STAMP_SIZE
         to, left = to + size, left - size
-    return records, stamped_to
+    del sectors[end - offset:]
+    return stamped_to

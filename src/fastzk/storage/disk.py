@@ -47,6 +47,10 @@ class File(Protocol):
         """Up to `size` bytes from offset on; fewer only at the end of the file."""
         ...
 
+    def read_into(self, offset: int, buffer: bytearray) -> int:
+        """Fills the buffer from offset on; gives with how many bytes, which are fewer only at the end of the file."""
+        ...
+
     def write(self, offset: int, data: bytes) -> None:
         """Writes all of data at offset, past the end if need be."""
         ...
@@ -134,6 +138,16 @@ class RealFile:
             offset += len(piece)
             size -= len(piece)
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
+
+    def read_into(self, offset: int, buffer: bytearray) -> int:
+        filled = 0
+        while filled < len(buffer):
+            with _told(self.path, f"read at offset {offset + filled}"), memoryview(buffer) as view:
+                size = os.preadv(self._fd, [view[filled:]], offset + filled)
+            if not size:
+                break
+            filled += size
+        return filled
 
     def write(self, offset: int, data: bytes) -> None:
         with _told(self.path, f"write at offset {offset}"):

@@ -23,7 +23,6 @@ from fastzk.storage._appender import Appender
 from fastzk.storage.disk import Disk
 from fastzk.storage.segment_file import SegmentFile
 from fastzk.storage.segments import (
-    FREE_PREFIX,
     HEADER_SIZE,
     Cut,
     End,
@@ -95,13 +94,10 @@ class SegmentLog:
 
     @classmethod
     def adopt(cls, disk: Disk, directory: str, found: Scan) -> "SegmentLog":
-        """The log that scan() has found: cuts its torn tail, proves the rest by a seal, removes free files.  Raises OSError."""
+        """The log that scan() has found: cuts its torn tail, proves the rest by a seal.  Raises OSError."""
         assert found.damage is None, f"{found.damage}"
         if found.cut is not None and found.cut.is_removed:
             disk.remove(found.cut.file)
-        for name in disk.list(directory):
-            if name.startswith(FREE_PREFIX):
-                disk.remove(f"{directory}/{name}")
         # A process that was killed may have left pages unsynced; what is reported as logged from here on must not be.
         disk.sync_dir(directory)
         if found.segments:
@@ -176,7 +172,7 @@ class SegmentLog:
                 size += self.blocks.size[stop]
                 stop += 1
             end = self.blocks.offset[stop - 1] + self.blocks.size[stop - 1]
-            piece = memoryview(self._open(self.blocks.segment[place]).read(begin, end - begin))
+            piece = memoryview(self._open(self.blocks.segment[place]).read_written(begin, end - begin)[0]).toreadonly()
             found += [self._range(at, piece, begin) for at in range(place, stop)]
             place = stop
         return found

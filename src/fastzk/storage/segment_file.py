@@ -3,7 +3,7 @@ the file has left.  So both versions are read, judged and sealed alike.
 
 An offset counts the bytes of records; a place is where that is in the file, which is what people are told."""
 
-from fastzk.storage._stamps import offset_of, place_of, stamped, unstamped
+from fastzk.storage._stamps import offset_of, place_of, stamped, unstamp
 from fastzk.storage.disk import File
 
 SECTOR = 512  # a disk writes this much, aligned, wholly or not at all
@@ -30,15 +30,17 @@ class SegmentFile:
         return offset_of(self.file.size()) if self.stamp else self.file.size()
 
     def read(self, offset: int, size: int) -> bytes:
-        return self.read_written(offset, size)[0]
+        return bytes(self.read_written(offset, size)[0])
 
-    def read_written(self, offset: int, size: int) -> tuple[bytes, int]:
+    def read_written(self, offset: int, size: int) -> tuple[bytes | bytearray, int]:
         """What read() gives, and the offset up to which this use of the file has written it, as far as that can be told."""
         if not self.stamp or not size:
             data = self.file.read(offset, size)
             return data, offset + len(data)
         place = self._sector(offset)
-        return unstamped(self.file.read(place, place_of(offset + size) - place), place, offset, self.stamp, self.former_stamp)
+        sectors = bytearray(place_of(offset + size) - place)
+        del sectors[self.file.read_into(place, sectors) :]
+        return sectors, unstamp(sectors, place, offset, self.stamp, self.former_stamp)
 
     def write(self, offset: int, data: bytes) -> None:
         """Writes at the end of the records: what a former use has left in the rest of the last sector goes."""

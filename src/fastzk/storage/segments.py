@@ -289,14 +289,15 @@ class _SegmentScan:
         """Bytes of the file from offset on, fewer only at its end."""
         at = offset - self.chunk_offset
         if at < 0 or at + size > len(self.chunk):
+            self.chunk.release()  # first, so that the next one gets its memory
             data, self.written_to = self.read_written(offset, max(size, READ_BYTES))
             self.chunk, self.chunk_offset, at = memoryview(data), offset, 0
         return self.chunk[at : at + size]
 
     def read(self, offset: int, size: int) -> bytes:
-        return self.read_written(offset, size)[0]
+        return bytes(self.read_written(offset, size)[0])
 
-    def read_written(self, offset: int, size: int) -> tuple[bytes, int]:
+    def read_written(self, offset: int, size: int) -> tuple[bytes | bytearray, int]:
         """Raises LogDamaged for what the medium does not give back."""
         try:
             return self.file.read_written(offset, size)
@@ -345,8 +346,8 @@ class _SegmentScan:
         """Takes the records that are right, chunk after chunk; gives the offset of the first other one."""
         while True:
             self.peek(offset, BLOCK_HEAD)
-            written = self.chunk[: self.written_to - self.chunk_offset]
-            self.batch_end = take_records(self.found, self.first_index, written, self.chunk_offset, self.batch_end)
+            with self.chunk[: self.written_to - self.chunk_offset] as written:
+                self.batch_end = take_records(self.found, self.first_index, written, self.chunk_offset, self.batch_end)
             if self.found.offset == offset:
                 return offset
             offset = self.found.offset
@@ -408,7 +409,7 @@ class _SegmentScan:
     def _is_zero(self, start: int, stop: int) -> bool:
         while start < stop:
             size = min(READ_BYTES, stop - start)
-            if bytes(self.peek(start, size)) != _ZEROS[:size]:
+            if not _ZEROS.startswith(self.peek(start, size)):
                 return False
             start += size
         return True

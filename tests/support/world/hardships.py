@@ -127,7 +127,7 @@ class Hardships:
 
     def _tear(self) -> None:
         host = self._any()
-        if host.core is not None and host.core.writer._appender.reused:
+        if host.is_up and host._appender.reused:
             operation = self._random.randrange(1, 8)
             self._nemesis.say("power armed in a file written over", f"{host.node_id}: it will go at operation {operation}")
             host.disk.stop_at(operation)
