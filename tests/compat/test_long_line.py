@@ -25,9 +25,18 @@ Run = Callable[..., Future[Any]]
 
 
 class Listing(Client):
-    """Counts how often it has asked for children."""
+    """Counts how often it has asked for children, and how many of its watches on data have been answered."""
 
-    lists = 0
+    lists = watches = 0
+
+    def get_async(self, *args: Any, **options: Any) -> AsyncResult[Any]:
+        asked = super().get_async(*args, **options)
+        if options.get("watch"):
+            asked.rawlink(self._on_watching)
+        return asked
+
+    def _on_watching(self, _: AsyncResult[Any]) -> None:
+        self.watches += 1
 
     def get_children_async(self, *args: Any, **options: Any) -> AsyncResult[Any]:
         self.lists += 1
@@ -79,7 +88,7 @@ def test_who_is_next_hears_of_it_and_lists_nothing(run: Run, three: tuple[Listin
     for count, lock in enumerate(locks[1:], 2):
         waiting.append(run(take, lock))
         until_waiting(first, count)
-    wait_for(lambda: second.lists == third.lists == 1, WAIT_S, "both to wait")
+    wait_for(lambda: second.watches == third.watches == 1, WAIT_S, "both to wait")
     locks[0].give_back()
     assert waiting[0].result(WAIT_S)
     assert not waiting[1].done()
@@ -117,6 +126,7 @@ def test_a_place_that_was_removed_is_not_next(run: Run, three: tuple[Listing, ..
     (place,) = [name for name in first.get_children("/line") if "lock__" in name and name not in held.znode]
     behind = run(take, last)
     until_waiting(first, 3)
+    wait_for(lambda: third.watches, WAIT_S, "the last one to wait")
     lists = third.lists
     first.delete(f"/line/{place}")
     wait_for(lambda: third.lists > lists, WAIT_S, "the last one to look for another to wait for")
@@ -155,7 +165,7 @@ def test_who_is_not_told_lists_and_leaves_no_watch(run: Run, three: tuple[Listin
     held, next_one = holder(run, second), Lock(third, "/line")
     place = held.znode
     waiting = run(take, next_one)
-    until_waiting(first, 2)
+    wait_for(lambda: third.watches, WAIT_S, "the next one to wait")
     if end == "its session":
         second.stop()
     else:
