@@ -5,15 +5,17 @@ Method: the simulated disk, which loses pages at such a sync as Linux does; and 
 import errno
 import mmap
 import os
+import threading
 from pathlib import Path
 from random import Random
 from typing import Self
 
 import pytest
 
-from fastzk.storage._pages import is_memory
-from fastzk.storage.disk import COPY_PREFIX, RealDisk
+from fastzk.storage._pages import is_memory, resident
+from fastzk.storage.disk import COPY_PREFIX, FETCH_BYTES_MIN, RealDisk
 from fastzk.storage.log import LogFailed, LogWriter, SegmentLog
+from fastzk.testing.ensemble import wait_for
 from support.appender import SimulatedAppender
 from support.blocks import random_ranges, same
 from support.disk import PAGE, SimulatedDisk
@@ -102,6 +104,21 @@ def test_a_settled_file_is_read_from_the_disk(tmp_path: Path) -> None:
     assert file.read(0, len(data)) == data
     assert file.is_cached()
     assert path.stat().st_ino == inode
+
+
+def test_a_spare_core_fetches_a_settled_file_which_may_be_settled_again_at_once(tmp_path: Path) -> None:
+    """What is being fetched must not be taken for what the kernel does not forget: the file would be copied."""
+    needs_a_disk(tmp_path)
+    path = tmp_path / "file"
+    path.write_bytes(os.urandom(4 * FETCH_BYTES_MIN))
+    disk = RealDisk(os.sched_getaffinity(0))
+    with path.open("rb") as first, mmap.mmap(first.fileno(), 0, prot=mmap.PROT_READ) as region:
+        disk.settle(str(path))
+        fetching = [thread for thread in threading.enumerate() if thread.name == "fetch"]
+        disk.settle(str(path))
+        assert not [thread for thread in fetching if thread.is_alive()]
+        assert os.fstat(first.fileno()).st_nlink == 1
+        wait_for(lambda: resident(region) == len(region) // mmap.PAGESIZE, 20, "all of it in memory")
 
 
 def test_what_another_program_keeps_in_memory_gets_a_new_file(tmp_path: Path) -> None:

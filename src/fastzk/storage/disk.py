@@ -15,7 +15,8 @@ import contextlib
 import errno
 import mmap
 import os
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Protocol
 
@@ -26,6 +27,7 @@ FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
 COPY_PREFIX = "copy-of-"  # of a file that is to take another's place; one that is left over means nothing
 COPY_BYTES = 1 << 20
+FETCH_BYTES_MIN = 4 << 20  # a smaller file is read too soon for a thread to help
 BLOCK_BYTES = 512  # of st_blocks, whatever the file system has (stat(2))
 
 _UNSYNCED = (
@@ -209,8 +211,24 @@ class RealFile:
             self._fd = -1
 
 
+def _fetch(path: str, cores: Collection[int]) -> None:
+    """Reads a file, so that it is in the kernel's memory.  POSIX_FADV_WILLNEED would bring only its first piece.
+
+    It is a matter of speed only: what fails here fails again for who needs the file, and is told there."""
+    piece = bytearray(COPY_BYTES)
+    with contextlib.suppress(OSError), open(path, "rb", buffering=0) as file:
+        os.sched_setaffinity(0, cores)
+        while file.readinto(piece):
+            pass
+
+
 class RealDisk:
     """The operating system's files."""
+
+    def __init__(self, spare_cores: Collection[int] = ()) -> None:
+        """spare_cores: where a thread may fetch a settled file from the disk, while its reader is busy with others."""
+        self._spare_cores = spare_cores
+        self._fetching: threading.Thread | None = None
 
     def open(self, path: str, *, create: bool = False) -> RealFile:
         return RealFile(path, os.O_RDWR | (os.O_CREAT | os.O_EXCL if create else 0))
@@ -238,15 +256,20 @@ class RealDisk:
             os.close(fd)
 
     def settle(self, path: str) -> None:
+        if self._fetching is not None:
+            self._fetching.join()  # what it brings would look like pages that the kernel does not forget
         file = self.open(path)
         try:
             file.settle()
             is_cached = file.is_cached()  # before anything is read
-            lost = file.lost_parts()
+            lost, size = file.lost_parts(), file.size()
         finally:
             file.close()
         if is_cached or lost:
             self._renew(path, lost)
+        elif self._spare_cores and size >= FETCH_BYTES_MIN:
+            self._fetching = threading.Thread(target=_fetch, args=(path, self._spare_cores), name="fetch", daemon=True)
+            self._fetching.start()
 
     def _renew(self, path: str, lost: Sequence[tuple[int, int]]) -> None:
         """Puts a copy in a file's place, with zeros for what is lost: it has no past, so a sync that succeeds proves all of it."""

@@ -140,7 +140,7 @@ class Engine:
             uncommitted_bytes_max=min(usual.uncommitted_bytes_max, memory.on_way),
         )
         world = World(
-            RealDisk(),
+            RealDisk(setup.spare_cores),
             self._nodes,
             self._workers,
             self._tells,
