@@ -13,6 +13,9 @@ from functools import partial
 from pathlib import Path
 
 import stage
+from fastzk.bench.load import Workload
+from fastzk.bench.load import run as run_load
+from fastzk.limits import SNAPSHOT_ENTRIES, SNAPSHOTS_KEPT
 from fastzk.testing.ensemble import Ensemble, Node, node_command
 from scenarios import failover, memory, restart
 from support.aged import first_read, grow
@@ -35,6 +38,7 @@ LOADS = [
 ]
 # Until then the oldest snapshots and the log behind them go, as they do all the time under load that lasts; a turn sees that twice.
 LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
+LASTING_S_MAX = 600.0  # of a load that ends by its count
 # Takes one figure of one version, in the pair of that number.
 Take = Callable[[int], float]
 
@@ -96,8 +100,14 @@ def compare_lasting(former: Path, scale: float) -> None:
         waits_ms.append((outcome.p999_us or 0) / 1000)
         return outcome.per_second
 
-    def take_restart(ensemble: Ensemble, pair: int) -> float:
-        write(ensemble, LASTING_TURN_S / 2, pair)
+    def write_snapshots(ensemble: Ensemble, snapshots: float) -> None:
+        """By count and not by time, so that both versions have as much to apply behind their last one."""
+        count = stage.scaled(round(snapshots * SNAPSHOT_ENTRIES), scale)
+        workload = Workload(get_percent=0, warm_up_s=0, duration_s=LASTING_S_MAX, operations=count)
+        Outcome.of(run_load(stage.leader_first(ensemble), workload), "setData")
+
+    def take_restart(ensemble: Ensemble, _pair: int) -> float:
+        write_snapshots(ensemble, 1)
         ensemble.node(1).kill9()
         return 1000 * first_read(ensemble.node(1), "/")
 
@@ -109,8 +119,9 @@ def compare_lasting(former: Path, scale: float) -> None:
         tell("the same, p99.9, ms", *waits)
     with both(former, 1) as ensembles:
         for ensemble in ensembles:
-            write(ensemble, LASTING_WARM_UP_S / 2, 0)
-        compare("first read after a kill behind them, ms", [partial(take_restart, ensemble) for ensemble in ensembles], pairs)
+            write_snapshots(ensemble, SNAPSHOTS_KEPT + 1.5)
+        takes = [partial(take_restart, ensemble) for ensemble in ensembles]
+        compare("first read after a kill behind them, ms", takes, stage.scaled(PAIRS, scale))
 
 
 def compare_failover(former: Path, scale: float) -> None:
