@@ -128,6 +128,24 @@ def test_a_quota_of_requests_holds_at_a_worker_that_begins_later(tmp_path: Path)
         assert "/path" in fastzk(tmp_path, "-s", server, "setquota", "alice", "-r", "3", code=2).stderr
 
 
+def test_a_quota_of_requests_holds_at_a_node_that_hears_of_it_before_it_serves(tmp_path: Path) -> None:
+    """Its worker is there by then, and is told of no change."""
+    with Ensemble(3, tmp_path, ["--workers", "1"]) as ensemble:
+        late, *others = [*ensemble.followers(), ensemble.leader()]
+        late.kill9()
+        fastzk(tmp_path, "-s", others[0].native_host, "create", "/a")
+        fastzk(tmp_path, "-s", others[0].native_host, "setquota", "/a", "-r", "3", "-N", "100")
+        for node in others:
+            node.kill9()
+        late.start()
+        wait_for(lambda: late.log_tail().count("follows its engine") == 2, SECONDS, "its new worker")
+        ensemble.restart(others[0])
+        ensemble.wait_serving([late])
+        with RawClient(late.zk) as client:
+            client.connect(10_000)
+            assert -127 in {client.call(Exists("/a", False)).err for _ in range(10)}
+
+
 def test_a_limit_of_requests_without_room_is_told_of_and_heeded_once_there_is(tmp_path: Path) -> None:
     with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client("{}:{}".format(*ensemble.node(1).native)) as owner:
         node = ensemble.node(1)

@@ -2,10 +2,13 @@
 
 Method: one simulated ensemble without faults and clients, brought by hand to the place where it went wrong."""
 
+import struct
+
 import pytest
 from calm import is_serving
 
 from fastzk._core.apply.blocks import make_entry
+from fastzk.defs import OpCode
 from fastzk.raft.messages import Append
 from fastzk.raft.settings import Limits
 from fastzk.state.expiry import ExpiryTable
@@ -175,3 +178,29 @@ def test_a_world_is_shrunk_to_what_breaks_it(monkeypatch: pytest.MonkeyPatch) ->
     assert "'crash'" not in found
     assert "--events" in found
     assert 3_000 <= int(found.split("--events ")[1].split()[0]) <= 3_600
+
+
+def test_a_start_tells_its_workers_nothing_of_the_log_it_applies(led: tuple[Simulation, Host]) -> None:
+    """Their items took as long to make and to hand over as the entries to apply, and piled up in the engine meanwhile."""
+    simulation, leader = led
+    assert leader.core is not None
+    host = next(host for host in simulation.hosts.values() if host is not leader)
+    sizes: list[int] = []
+    commit = host.commit
+    host.commit = lambda number, items, zxid: (sizes.append(len(items)), commit(number, items, zxid))
+
+    def ask_for_a_session(session_id: int) -> None:
+        """In the name of its first worker, which has that number after each start."""
+        asked = struct.pack(">i", 40_000) + bytes(16)
+        entry = make_entry(OpCode.CREATE_SESSION, asked, session_id=session_id, serial=1, node_id=host.node_id, worker=1)
+        leader.on_message(host.node_id, encode(Forward(1, entry, leader.core.peer.epoch)))
+        simulation.heap.run_until(simulation.heap.now_us + 1_000_000)
+
+    host.crash()
+    ask_for_a_session(77)
+    host.start()
+    simulation.heap.run_until(simulation.heap.now_us + 3_000_000)
+    assert is_serving(host)
+    assert set(sizes) == {0}
+    ask_for_a_session(78)
+    assert max(sizes) > 0

@@ -189,6 +189,19 @@ def test_only_the_workers_attached_are_told(story: Story) -> None:
         story.machine.add_worker(7)
 
 
+def test_workers_without_clients_get_no_items_and_all_from_then_on(story: Story) -> None:
+    story.machine.set_terse(True)
+    story.machine.add_worker(6)
+    story.machine.add_worker(7)
+    assert story.write(CREATE, create_body(b"/a")) == []
+    story.machine.remove_worker(6)
+    assert story.write(CREATE, create_body(b"/b")) == []
+    story.machine.set_terse(False)
+    assert story.machine.take_items(7) == b""
+    assert len(story.write(CREATE, create_body(b"/c"))) == 3
+    assert [item.kind for item in parse_items(story.machine.take_items(7))] == [items.CHANGE, items.CHANGE]
+
+
 def test_another_nodes_write_changes_us_and_answers_nobody(story: Story) -> None:
     theirs = entry(CREATE, create_body(b"/a"), story.attach_zxid, 1, node_id=2)
     assert [item.kind for item in story.apply([theirs])] == [items.CHANGE, items.CHANGE]

@@ -25,6 +25,8 @@ cdef class Machine:
     """The replicated state machine over one arena; the arena's writer."""
     cdef Arena arena
     cdef outbox_t out               # what the workers attached now will be told
+    cdef int attached               # so many of out.workers are there
+    cdef bint is_terse
     cdef buffer_t session_changes   # session_change_t, since they were last taken
     cdef buffer_t rejoins           # rejoin_t, likewise
     cdef scratch_t scratch
@@ -44,6 +46,7 @@ cdef class Machine:
     cdef readonly uint32_t rules    # by which entries are judged (layout.h)
 
     cpdef apply(self, block)
+    cpdef set_terse(self, bint is_terse)
     cpdef bytes take_items(self, uint16_t worker)
     cpdef send_commits(self, workers)
     cpdef list take_session_changes(self)

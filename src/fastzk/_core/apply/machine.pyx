@@ -75,7 +75,7 @@ cdef class Machine:
 
     def __dealloc__(self):
         cdef int i
-        for i in range(self.out.count):
+        for i in range(self.attached):
             buffer_free(&self.out.workers[i].items)
         buffer_free(&self.session_changes)
         buffer_free(&self.rejoins)
@@ -87,21 +87,28 @@ cdef class Machine:
     def add_worker(self, uint16_t worker) -> None:
         """From now on this worker is told what happens.  Raises ValueError when it is known, or there are too many."""
         cdef int i
-        for i in range(self.out.count):
+        for i in range(self.attached):
             if self.out.workers[i].worker == worker:
                 raise ValueError(f"worker {worker} is attached already")
-        if self.out.count == WORKERS_MAX:
+        if self.attached == WORKERS_MAX:
             raise ValueError(f"no more than {WORKERS_MAX} workers")
-        memset(&self.out.workers[self.out.count], 0, sizeof(worker_out_t))
-        self.out.workers[self.out.count].worker = worker
-        self.out.count += 1
+        memset(&self.out.workers[self.attached], 0, sizeof(worker_out_t))
+        self.out.workers[self.attached].worker = worker
+        self.attached += 1
+        self.set_terse(self.is_terse)
 
     def remove_worker(self, uint16_t worker) -> None:
         """Forgets a worker and what it was not told.  Raises KeyError when it is not attached."""
         cdef int i = self.place_of(worker)
         buffer_free(&self.out.workers[i].items)
-        self.out.count -= 1
-        self.out.workers[i] = self.out.workers[self.out.count]
+        self.attached -= 1
+        self.out.workers[i] = self.out.workers[self.attached]
+        self.set_terse(self.is_terse)
+
+    cpdef set_terse(self, bint is_terse):
+        """Whether the workers are told only up to which zxid all is applied, and no item: enough for those without a client."""
+        self.is_terse = is_terse
+        self.out.count = 0 if is_terse else self.attached
 
     cpdef bytes take_items(self, uint16_t worker):
         """Takes what a worker is to be told, in zxid order; b"" when there is nothing.  Raises KeyError."""
@@ -116,7 +123,7 @@ cdef class Machine:
         """Tells each worker what was applied since the last time: changes and results, and up to which zxid that is all."""
         cdef int i
         cdef bytes items
-        for i in range(self.out.count):
+        for i in range(self.attached):
             items = self.take_items(self.out.workers[i].worker)
             if items or self.applied_zxid != self.told_zxid:    # reads at a zxid wait until the worker is told of it
                 workers.commit(self.out.workers[i].worker, items, self.applied_zxid)
@@ -124,7 +131,7 @@ cdef class Machine:
 
     cdef int place_of(self, uint16_t worker) except -1:
         cdef int i
-        for i in range(self.out.count):
+        for i in range(self.attached):
             if self.out.workers[i].worker == worker:
                 return i
         raise KeyError(worker)

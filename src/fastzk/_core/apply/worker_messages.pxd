@@ -29,7 +29,7 @@ ctypedef struct worker_out_t:
 
 ctypedef struct outbox_t:
     uint16_t node_id            # ours: only entries of our own workers are answered
-    int count                   # workers attached
+    int count                   # workers that get items
     bint is_recording           # an answer that is nobody's here goes to `elsewhere`
     buffer_t elsewhere
     worker_out_t workers[WORKERS_MAX]

@@ -3,7 +3,8 @@
     status   changes of leader, epoch, role; whether clients are to be served (state/serving_state.py)
     round    begins anew whenever writes may have been lost on their way: workers then send again what is unanswered (Z10)
 
-Rule: whatever may have lost writes calls lose(); the round begins when there is a leader to send them to."""
+Rule: whatever may have lost writes calls lose(); the round begins when there is a leader to send them to.
+Rule: until the workers are first told to serve they have no client, so what is applied before that makes no items for them."""
 
 from __future__ import annotations
 
@@ -51,6 +52,7 @@ class WorkerUpdates:
         # What workers were told last, and in which round.
         self.status: NodeStatus | None = None
         self._told_round = 0
+        machine.set_terse(True)
 
     def lose(self) -> None:
         """Writes may have been lost."""
@@ -98,6 +100,8 @@ class WorkerUpdates:
                 self._serving_state.hear_silence(0, now_ms)
             if status.is_serving != old.is_serving:
                 logger.info("node %d %s clients", self._config.node_id, "serves" if status.is_serving else "no longer serves")
+        if status.is_serving or status.is_read_only:
+            self._machine.set_terse(False)
         self.status, self._told_round = status, self.round
         for number in self._workers.numbers:
             self._workers.send_status(number, status, self.round)

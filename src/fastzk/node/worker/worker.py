@@ -137,6 +137,7 @@ class Worker:
         # The engine's ticks at the last look, how often they were the same, and whether that is too often to serve anybody.
         self._ticks = self._still_checks = 0
         self._is_engine_still = False
+        self._has_served = False
         # As the engine has said last.
         self._status: tuple[int, int, int, int, int] | None = None
         self._asks: Queries | None = None
@@ -231,7 +232,6 @@ class Worker:
         self._server.set_demanded_schemes(config.demanded_schemes)
         self._server.is_serving = False
         self._server.add_entropy(os.urandom(ENTROPY_BYTES))
-        self._take_limits()
         self._link = EngineLink(
             self._server,
             self._to_engine,
@@ -384,6 +384,9 @@ class Worker:
         logger.info("worker %d %s", self._config.worker, what)
         if was_serving or was_read_only:
             server.close_all()
+        if not self._has_served:
+            self._has_served = True
+            self._take_limits()  # not before: it is told of no change until then
         self._loop.hurry()
 
     def _judge(self) -> None:
