@@ -1,8 +1,8 @@
 """Worlds in which nothing happens by chance: three nodes, and what a test does to them.
 
-    world = Calm(); world.settle(); world.leader_host().slow_us = 2_500_000; world.write(seconds=30, rate=10)
+    world = Calm(); world.leader_host().slow_us = 2_500_000; world.write(seconds=30, rate=10)
 
-All of it is production code below the sockets, as in every simulated world (fastzk/testing/world)."""
+All of it is production code below the sockets, as in every simulated world (support/world)."""
 
 from collections.abc import Callable
 from dataclasses import fields
@@ -20,17 +20,22 @@ from support.world.world import Simulation
 SESSION = 77
 
 
+def calm(draw: Draw) -> None:
+    """Makes a world one of three nodes, without faults and clients."""
+    fresh = Draw(clients=0)
+    for field in fields(Draw):
+        setattr(draw, field.name, getattr(fresh, field.name))
+
+
 class Calm(Simulation):
     """A simulation without faults and clients."""
 
     def __init__(self, change: Callable[[Draw], None] = lambda draw: None) -> None:
-        def calm(draw: Draw) -> None:
-            fresh = Draw(clients=0)
-            for field in fields(Draw):
-                setattr(draw, field.name, getattr(fresh, field.name))
+        def changed(draw: Draw) -> None:
+            calm(draw)
             change(draw)
 
-        super().__init__(4, change=calm)
+        super().__init__(4, change=changed)
         self.serial = 0
         # Epochs and who led them, in order.
         self.led: list[tuple[int, int]] = []

@@ -8,6 +8,7 @@ import struct
 from collections.abc import Iterable
 
 import pytest
+from calm import calm
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk.defs import OpCode
@@ -15,20 +16,12 @@ from fastzk.node.engine.rejoin import Rejoining
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
-from support.world.draw import Draw
 from support.world.node import Envelope, Host
 from support.world.tough_host import ToughHost
 from support.world.world import Simulation
 
 SECOND_US = 1_000_000
 NEW_THREE = 30  # what the test calls the second node 3
-
-
-def calm(draw: Draw) -> None:
-    """Three nodes, no faults, no clients."""
-    fresh = Draw(clients=0)
-    for name in Draw.__slots__:
-        setattr(draw, name, getattr(fresh, name))
 
 
 class Divided(Simulation):

@@ -8,7 +8,7 @@ from collections import deque
 from typing import NamedTuple
 
 import pytest
-from calm import Calm
+from calm import Calm, calm
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk._core.apply.machine import RULES
@@ -16,7 +16,6 @@ from fastzk._core.tree.reads import answer
 from fastzk.node.engine.worker_links import TOUCH, WRITES
 from support.model import packed
 from support.serving import OPEN_ACL, connect_request
-from support.world.draw import Draw
 from support.world.node import Host
 from support.world.world import Simulation
 
@@ -120,12 +119,6 @@ class World:
         core = self.leader.core
         assert core is not None
         return int((core.machine.applied_time_ms - 1_700_000_000_000) * 1000 // (365 * DAY))
-
-
-def calm(draw: Draw) -> None:
-    fresh = Draw(clients=0)
-    for name in Draw.__slots__:
-        setattr(draw, name, getattr(fresh, name))
 
 
 @pytest.fixture

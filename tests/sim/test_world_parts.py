@@ -5,7 +5,7 @@ Method: one simulated ensemble without faults and clients, brought by hand to th
 import struct
 
 import pytest
-from calm import is_serving
+from calm import calm, is_serving
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk.defs import OpCode
@@ -20,13 +20,6 @@ from support.world.node import Host
 from support.world.world import Simulation, SimulationFailed
 
 SYNC = 9
-
-
-def calm(draw: Draw) -> None:
-    """Three nodes, no faults, no clients."""
-    fresh = Draw(clients=0)
-    for name in Draw.__slots__:
-        setattr(draw, name, getattr(fresh, name))
 
 
 @pytest.fixture
