@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 from fastzk.data import OPEN_ACL_UNSAFE
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.snapshots import SnapshotStore
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from fastzk.wire.records import Create, Exists, GetData
 from support.rawclient import RawClient
@@ -47,6 +49,36 @@ def test_reads_go_on_for_those_who_asked_for_no_more(tmp_path: Path) -> None:
                     node.start()
             wait_for(lambda: four_letter_word(survivor.zk, "isro") == "rw", SECONDS, "the ensemble to be back")
             assert client.receive_end() == [], "a read-only session ends there"
+        ensemble.wait_serving(ensemble.nodes)
+
+
+def test_a_node_that_starts_alone_does_not_serve_its_snapshot(tmp_path: Path) -> None:
+    """That may be a million writes older than what it has served before.  Once it has been up to date, it goes on alone."""
+    with Ensemble(3, tmp_path, ["--workers", "1", "--read-only-mode", "--snapshot-entries", "10"]) as ensemble:
+        node = ensemble.followers()[0]
+        with RawClient(node.zk) as client:
+            client.connect(10_000)
+            for number in range(12):
+                assert client.call(Create(f"/{number}", b"", list(OPEN_ACL_UNSAFE), 0)).err == 0
+            wait_for(SnapshotStore(RealDisk(), f"{node.data_dir}/snapshots").list, SECONDS, "a snapshot")
+            assert client.call(Create("/newest", b"", list(OPEN_ACL_UNSAFE), 0)).err == 0
+        node.kill9()
+        lost(ensemble, but=node)
+        node.start()
+        wait_for(lambda: "waits for a leader" in node.log_tail().rpartition("follows its engine")[2], SECONDS, "its warning")
+        with RawClient(node.zk) as client, pytest.raises((EOFError, ConnectionError)):
+            client.connect(10_000, is_read_only=True)
+        other = next(other for other in ensemble.nodes if other is not node)
+        other.start()
+        ensemble.wait_serving([node])
+        other.kill9()
+        wait_for(lambda: four_letter_word(node.zk, "isro") == "ro", SECONDS, "the node to be alone again")
+        with RawClient(node.zk) as client:
+            client.connect(10_000, is_read_only=True)
+            assert client.call(Exists("/newest", False)).err == 0
+        for other in ensemble.nodes:
+            if other is not node:
+                other.start()
         ensemble.wait_serving(ensemble.nodes)
 
 

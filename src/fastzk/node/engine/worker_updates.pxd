@@ -28,6 +28,7 @@ cdef class WorkerUpdates:
     cdef bint _is_round_due
     cdef readonly NodeStatus status
     cdef long long _told_round
+    cdef bint _has_served
 
     cpdef lose(self)
     cpdef on_committed(self, long long index, long long now_ms, bint is_leader)

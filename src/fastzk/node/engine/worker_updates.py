@@ -52,6 +52,7 @@ class WorkerUpdates:
         # What workers were told last, and in which round.
         self.status: NodeStatus | None = None
         self._told_round = 0
+        self._has_served = False
         machine.set_terse(True)
 
     def lose(self) -> None:
@@ -100,7 +101,8 @@ class WorkerUpdates:
                 self._serving_state.hear_silence(0, now_ms)
             if status.is_serving != old.is_serving:
                 logger.info("node %d %s clients", self._config.node_id, "serves" if status.is_serving else "no longer serves")
-        if status.is_serving or status.is_read_only:
+        if status.is_serving:
+            self._has_served = True
             self._machine.set_terse(False)
         self.status, self._told_round = status, self.round
         for number in self._workers.numbers:
@@ -134,8 +136,8 @@ class WorkerUpdates:
             role = FOLLOWER if self._is_voter else OBSERVER
         else:
             role = LOOKING
-        # What it has applied is old, and was the ensemble's once: good enough for who asks for no more than that.
-        is_read_only = standing.is_alone and self._config.has_read_only_mode and self._machine.applied_index > 0
+        # What it has served last is good enough for who asks for no more than that.  Not so the snapshot that it starts from.
+        is_read_only = standing.is_alone and self._config.has_read_only_mode and self._has_served
         is_serving = standing.is_serving and not self._is_removed(now_ms)
         if old is None or peer.epoch != old.epoch or leader_id != old.leader_id or role != old.role:
             return NodeStatus(peer.epoch, leader_id, role, is_serving, is_read_only)
