@@ -8,6 +8,7 @@ import pytest
 from calm import Calm, applied_index, is_serving
 
 from fastzk.node.engine.snapshots import SnapshotPace
+from support.model_room import SYSTEM_ERROR
 from support.world.draw import Draw
 from support.world.node import Host
 from support.world.world import Simulation
@@ -84,13 +85,19 @@ def test_a_leader_whose_disk_alone_is_full_lets_another_lead() -> None:
     assert is_serving(full)
 
 
-@pytest.mark.parametrize("seed", range(1, 9))
-def test_worlds_of_large_writes_and_little_room(seed: int) -> None:
-    def narrow(draw: Draw) -> None:
-        draw.entry_max, draw.big_data = 120, 700
-        draw.tree_bytes = (9_000, 7_000, 0)
+def test_worlds_of_large_writes_and_little_room() -> None:
+    """With still less, the half of the room that sessions may take is too small for a world's clients."""
 
-    Simulation(seed, events=8_000, change=narrow).run()
+    def narrow(draw: Draw) -> None:
+        draw.entry_max, draw.big_data, draw.reads, draw.readers = 120, 2_000, 0.1, 0
+        draw.tree_bytes = (8_000, 6_000, 0)
+
+    refused = 0
+    for seed in range(1, 9):
+        world = Simulation(seed, events=8_000, change=narrow)
+        world.run()
+        refused += sum(result.err == SYSTEM_ERROR for result in world.judge.results.values())
+    assert refused, "no write has met the end of the room"
 
 
 def test_room_is_not_made_for_a_snapshot_that_only_has_its_name() -> None:
