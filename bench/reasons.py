@@ -20,6 +20,14 @@ REASONS = {
         "other processes' memory in the caches: a leader's runs through 170 KB of code for one write. Next: a loop without "
         "Python objects, in code that stands together."
     ),
+    "slowest writes": (
+        "It measures the machine more than the program: the floor's slowest writes are no faster. They take about as long as the "
+        "host of this virtual machine stops all of it now and then, 6 to 12 ms."
+    ),
+    "encrypted failover": (
+        "The others hear of a killed leader when the kernel has taken its engine apart, and that takes some 3 ms longer for one "
+        "that uses OpenSSL. The gap's own quartiles are farther apart than that."
+    ),
     "encryption": (
         "With small messages most of it is OpenSSL's way to a record, some 9,000 instructions in cold caches, four times and "
         "more for each write; with large ones it is AES, of every byte for each follower and "
