@@ -35,7 +35,8 @@ BLOCK_BYTES_MAX = 4 << 20
 # disk never idles; more would only make the blocks smaller.
 BLOCKS_IN_FLIGHT_MAX = 2
 
-# So long may the next block gather writes while the one before is on its way to a quorum; what a commit takes among near nodes.
+# So long may the next block gather writes while the one before is on its way to a quorum: what a commit takes among near nodes.
+# And so long again behind the commit, where that pays.
 GATHER_MS = 3
 
 # So long may the news of a commit wait for the next block, on its way to a node where nobody waits for it; and so long after a

@@ -45,3 +45,18 @@ def test_what_leaves_for_a_leader_is_one_batch_as_large_as_a_block() -> None:
     assert pending.take_joined() == (6, b"".join(batches[:3]))
     assert pending.take_joined() == (4, b"".join(batches[3:]))
     assert not pending
+
+
+def test_it_knows_how_many_entries_wait() -> None:
+    pending = Pending(6 << 20)
+    added = [pending.add(batch(1, number, 1 << 20), 2) for number in range(6)]
+    assert pending.count == 2 * sum(added) == 10
+    taken = pending.take_block()
+    assert pending.count == 4
+    pending.put_back(taken)
+    pending.add(batch(2, 1), 1, is_own=True)
+    assert pending.count == 11
+    pending.drop(SET_DATA)
+    assert pending.count == 10
+    pending.take_all()
+    assert pending.count == 0

@@ -528,7 +528,7 @@ class NodeCore:
         """Does what the consensus says.  False: there is more to apply, in the next turn."""
         self._hand_out(ready)
         is_last = bool(ready.committed) and not ready.is_more_committed
-        if is_last and self._pending and self._is_desk_open and self.proposing.may_propose():
+        if is_last and self._is_desk_open and self.proposing.on_commit():
             # Other disks can begin with the next block while this node applies the last one.
             following = self.peer.ready() if self._propose() else None
             if following is not None:

@@ -18,6 +18,7 @@ class Pending:
         self._bytes_max = bytes_max
         self._batches: list[tuple[int, bytes]] = []  # (count, entries)
         self._bytes = 0
+        self.count = 0  # of entries
 
     def __bool__(self) -> bool:
         return bool(self._batches)
@@ -28,6 +29,7 @@ class Pending:
             return False
         self._batches.append((count, entries))
         self._bytes += len(entries)
+        self.count += count
         return True
 
     def take_block(self) -> list[tuple[int, bytes]]:
@@ -41,6 +43,7 @@ class Pending:
             number += 1
         taken, self._batches = self._batches[:number], self._batches[number:]
         self._bytes -= size
+        self.count -= sum([count for count, _ in taken])
         return taken
 
     def take_joined(self) -> tuple[int, bytes]:
@@ -64,14 +67,15 @@ class Pending:
         """Gives back what could not be proposed; it is first in line again."""
         self._batches[:0] = taken
         self._bytes += sum(len(entries) for _, entries in taken)
+        self.count += sum(count for count, _ in taken)
 
     def drop(self, op: int) -> None:
         """Drops what the leader itself added of an operation, each a batch of its own."""
         kept = [batch for batch in self._batches if batch[0] > 1 or first_op(batch[1]) != op]
-        self._bytes -= sum(len(entries) for _, entries in self._batches) - sum(len(entries) for _, entries in kept)
-        self._batches = kept
+        self.take_all()
+        self.put_back(kept)
 
     def take_all(self) -> list[tuple[int, bytes]]:
         """Takes everything."""
-        taken, self._batches, self._bytes = self._batches, [], 0
+        taken, self._batches, self._bytes, self.count = self._batches, [], 0, 0
         return taken

@@ -2,6 +2,7 @@
 
 cimport cython
 from fastzk._core.apply.blocks cimport first_op, seal, take_reconfigs
+from fastzk.node.engine.gathering cimport Gathering
 from fastzk.node.engine.pending_writes cimport Pending
 from fastzk.raft.peer cimport Peer
 from fastzk.state.log_clock cimport LogClock
@@ -17,13 +18,18 @@ cdef class Proposing:
     cdef object _tells
     cdef readonly Pending pending
     cdef public bint is_held
+    cdef Gathering _gathering
     cdef long long _now_ms
     cdef long long _wall_ms
     cdef long long _gathers_until_ms
 
     cpdef advance(self, long long now_ms, long long wall_ms)
     cpdef bint may_propose(self) except -1
+    cdef bint _is_short(self) except -1
+    cpdef bint on_commit(self) except -1
     cpdef bint is_gathering(self) except -1
+
+    @cython.locals(is_due=bint)
     cpdef long long due_ms(self) except -1
 
     @cython.locals(entries=list, reconfigs=list, found=list, count="long long", rest_count="long long")

@@ -3,7 +3,8 @@
     workers' and other nodes' writes, its own entries -> pending -> block, sealed -> Peer.propose
 
 Rule: while a block is on its way the next one gathers more: a block costs all nodes nearly the same, however many writes it holds.
-It does so for a moment only, since other nodes may be far away.
+Where that pays it goes on behind the commit (gathering.py).  It does so for a moment only, since other nodes may be far away, and
+who is waited for may not come.
 Rule: nothing is proposed while what makes this node lead is not on its disk yet."""
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from __future__ import annotations
 from fastzk._core.apply.blocks import Entry, first_op, seal, take_reconfigs
 from fastzk.defs import OpCode
 from fastzk.limits import GATHER_MS
+from fastzk.node.engine.gathering import Gathering
 from fastzk.node.engine.pending_writes import Pending
 from fastzk.node.engine.ports import Tells
 from fastzk.raft.peer import Busy, EpochFull, NotLeader, Peer
@@ -30,6 +32,7 @@ class Proposing:
         self._tells = tells
         self.pending = Pending(pending_bytes_max)  # on a follower they leave at the end of the turn
         self.is_held = False  # what makes this node lead is not on its disk yet
+        self._gathering = Gathering()
         self._now_ms, self._wall_ms, self._gathers_until_ms = now_ms, 0, 0
 
     def advance(self, now_ms: int, wall_ms: int) -> None:
@@ -40,15 +43,27 @@ class Proposing:
         """Whether the next block is to be made now."""
         if self.is_held or self._writer.is_full():
             return False
-        return self._peer.is_settled() or self._now_ms >= self._gathers_until_ms
+        return self._now_ms >= self._gathers_until_ms or (self._peer.is_settled() and not self._is_short())
+
+    def _is_short(self) -> bool:
+        return self.pending.count < self._gathering.wanted
+
+    def on_commit(self) -> bool:
+        """More is committed.  Gives whether the next block is to be made now."""
+        if self._peer.is_settled():
+            self._gathering.committed(self.pending.count)
+            if self._is_short():
+                self._gathers_until_ms = self._now_ms + GATHER_MS
+        return self.pending.count > 0 and self.may_propose()
 
     def is_gathering(self) -> bool:
-        """Whether the workers may go on collecting writes, since no block could be made of them now."""
-        return self._peer.is_leading() and not self.may_propose()
+        """Whether the workers may go on collecting writes, since no block could be made of them now, however many they are."""
+        return self._peer.is_leading() and not self.may_propose() and not self._is_short()
 
     def due_ms(self) -> int:
         """When the gathering ends; 0: there is none, or something else will end it."""
-        return self._gathers_until_ms if self.is_gathering() and self._now_ms < self._gathers_until_ms else 0
+        is_due = self.pending.count > 0 if self._is_short() else self.is_gathering()
+        return self._gathers_until_ms if is_due and self._now_ms < self._gathers_until_ms else 0
 
     def propose(self) -> tuple[bool, list[Entry]]:
         """Makes a block of what waits, or of a part.  Gives whether it could, and the requests for other members, which are logged
@@ -77,6 +92,7 @@ class Proposing:
         block = self.seal(entries, count)
         self._peer.propose(count, block)
         self._gathers_until_ms = self._now_ms + GATHER_MS
+        self._gathering.proposed(count, self._now_ms)
         self._tells.proposed(len(block))
 
     def seal(self, entries: list[bytes], count: int, kind: int = 0) -> bytes:
