@@ -33,6 +33,7 @@ LOADS = [
     ONE_READ,
     Load("setData"),
     Load("90/10", window=20),
+    Load("setData", window=1),
     Load("setData", connections=1, window=1),
     Load("create", window=20),
 ]
@@ -79,11 +80,12 @@ def compare_loads(former: Path, scale: float) -> None:
         if load.op != "getData":
             let_disks_rest(REST_S_MAX * scale)
         outcome = over_tcp(stage.leader_first(ensemble))(load, Pace.at(scale * turn_s / Pace.seconds), pair)
-        return outcome.p50_us if load.window == 1 and outcome.p50_us else outcome.per_second
+        return outcome.p50_us if load.connections == 1 and outcome.p50_us else outcome.per_second
 
     with both(former, 3) as ensembles:
         for load in LOADS:
-            what = f"one {load.op} after the other, p50, µs" if load.window == 1 else f"{load.op}, pipelined, per second"
+            how = "pipelined" if load.window > 1 else f"{load.connections} clients that wait for each answer"
+            what = f"one {load.op} after the other, p50, µs" if load.connections == 1 else f"{load.op}, {how}, per second"
             pairs, turn_s = (ONE_READ_PAIRS, ONE_READ_TURN_S) if load == ONE_READ else (PAIRS, TURN_S)
             compare(what, [partial(take, ensemble, load, turn_s) for ensemble in ensembles], stage.scaled(pairs, scale))
 

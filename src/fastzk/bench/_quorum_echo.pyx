@@ -4,7 +4,7 @@ It has fastzk's processes, its hand-overs and its syncs, and nothing else: no tr
 
     QuorumEcho    a worker: answers reads; gathers writes into batches, and keeps their replies until these are logged
     Member        an engine: a follower's batches go to the leader, which makes a block of all that waits, sends it to both others,
-                  and begins the next one when this one is logged
+                  and begins the next one when this one is logged, and has gathered as a node's does
     log_t         its log thread: writes a block over the same file again and again, syncs it, and tells the leader
 
 Rule: nothing is checked, and nothing may fail: whoever loses a connection ends."""
@@ -16,13 +16,16 @@ from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_free, buffer_live, buffer_room, buffer_t,
     load_be32)
 from fastzk.bench._echo cimport ANSWER_BAD, CONNECTIONS_MAX, FRAME_BYTES_MAX, Echo, answer
+from fastzk.node.engine.gathering cimport Gathering
 from fastzk.transport._linux cimport (
     EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLOUT, MSG_DONTWAIT, MSG_NOSIGNAL, epoll_change,
-    epoll_create1, epoll_event, epoll_wait, recv, send, write)
+    epoll_create1, epoll_event, epoll_wait, monotonic_ms, recv, send, write)
 from fastzk.transport._ring cimport Ring
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
+
+from fastzk import limits
 
 
 cdef extern from "<unistd.h>" nogil:
@@ -45,6 +48,8 @@ cdef enum:
     EVENTS_MAX = 16
     TAG_WAKER = -2
     TAG_ACKS = MEMBERS              # and above: of each other member
+
+cdef uint64_t GATHER_MS = limits.GATHER_MS
 
 
 cdef inline bint is_write(const char *frame) noexcept nogil:
@@ -266,6 +271,8 @@ cdef class Member:
     cdef uint64_t[MEMBERS] synced   # the last block on each member's disk, as the leader knows it
     cdef log_t log
     cdef buffer_t waiting           # writes of no block yet
+    cdef Gathering gathering
+    cdef uint64_t gathers_until_ms
     cdef word_t next                # what the next block is to say
     cdef word_t last                # what the last one said
     cdef uint64_t[MEMBERS] told     # of each member the last batch that it knows to be logged
@@ -274,6 +281,7 @@ cdef class Member:
                   int event_fd):
         cdef int i
         self.me, self.up, self.down = me, up, down
+        self.gathering = Gathering()
         self.log.lock, self.log.filled = PyThread_allocate_lock(), PyThread_allocate_lock()
         self.epoll = epoll_create1(EPOLL_CLOEXEC)
         if self.log.lock == NULL or self.log.filled == NULL or self.epoll < 0:
@@ -315,7 +323,7 @@ cdef class Member:
         cdef int64_t tag
         cdef size_t size = 0
         cdef const char *batch
-        count = epoll_wait(self.epoll, events, EVENTS_MAX, -1 if self.up.may_sleep() else 0)
+        count = epoll_wait(self.epoll, events, EVENTS_MAX, self.wait_ms() if self.up.may_sleep() else 0)
         self.up.wake_up()
         for i in range(count):
             tag = <int64_t>events[i].data.u64
@@ -336,6 +344,19 @@ cdef class Member:
             buffer_clear(&self.waiting)
         return True
 
+    cdef int64_t waiting_count(self) noexcept nogil:
+        """The writes of a load are of one size."""
+        cdef size_t size = buffer_live(&self.waiting)
+        return max(size // (4 + <size_t>load_be32(buffer_begin(&self.waiting))), <size_t>1) if size >= 4 else size > 0
+
+    cdef int wait_ms(self) noexcept nogil:
+        """For how long the writes that are there wait for more; -1: there are none, or they do not."""
+        cdef int64_t left_ms
+        if not 0 < self.waiting_count() < self.gathering.wanted:
+            return -1
+        left_ms = <int64_t>(self.gathers_until_ms - monotonic_ms())
+        return <int>max(left_ms, 0)
+
     cdef void lead(self) noexcept nogil:
         """Counts what is logged, begins the next block, and tells who waits for the last one."""
         cdef uint64_t one = self.synced[1], two = self.synced[2], own
@@ -348,13 +369,19 @@ cdef class Member:
         own = peek64_acquire(&self.log.synced)
         self.next.logged = max(min(own, max(one, two)), min(one, two))
         is_news = self.next.logged > self.last.logged
-        if self.next.logged == self.last.block and buffer_live(&self.waiting):
+        if is_news:
+            with gil:
+                self.gathering.committed(self.waiting_count())
+        if self.next.logged == self.last.block and buffer_live(&self.waiting) and self.wait_ms() <= 0:
             self.next.block += 1
             for i in range(1, MEMBERS):
                 self.say(&self.links[i], &self.next, &self.waiting)
                 self.told[i] = news.batches[i]
             log_put(&self.log, buffer_begin(&self.waiting), buffer_live(&self.waiting), self.next.block)
             self.last = self.next
+            self.gathers_until_ms = monotonic_ms() + GATHER_MS
+            with gil:
+                self.gathering.proposed(self.waiting_count(), self.gathers_until_ms - GATHER_MS)
             buffer_clear(&self.waiting)
         elif is_news:
             self.last.logged = news.logged = self.next.logged
