@@ -3,7 +3,8 @@
 A node that stands alone, a million znodes of 100 bytes in a snapshot, and three logs: a short one; 150,000 blocks of one entry,
 which three snapshots kept can leave; the same with 40,000 of them still to be applied.  `first_read_s` is from the start of the
 process to a getData answered over ZooKeeper's protocol, `cpu_s` the processor time of all its processes until then.  The files
-are in the page cache.  `part_s`: what the parts of it take by themselves, without processes."""
+are in the page cache, but a start reads the log's last segment from the disk.
+`part_s`: what the parts of it take by themselves, without processes."""
 
 import subprocess
 import sys

@@ -5,8 +5,8 @@ node does not see who else is on its host, other containers least of all.  So, u
 follows from its data directory, and has the kernel place its processes under a quota, and for good once one of them had to wait.
 
 Where processes share cores the engine's first thread keeps to one all the same, which follows from the node's number; all other
-threads go where there is room.  For the kernel puts who is woken beside who woke it, as the nodes of an ensemble on one machine do
-all the time: then their engines take turns on one core while another idles.
+threads go where there is room (one that it starts, from the next look on).  For the kernel puts who is woken beside who woke it, as
+the nodes of an ensemble on one machine do all the time: then their engines take turns on one core while another idles.
 
 Rule: what may be used is asked anew at each look, since the set of a container changes while it runs."""
 
