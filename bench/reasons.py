@@ -11,8 +11,9 @@ REASONS = {
         "sockets, the log and the tree, and the engine's loop in cold caches. Next: a loop without Python objects."
     ),
     "mix": (
-        "Both cores are busy: two fifths of their time are the engines', a quarter is the workers', a sixth the load's. Few writes "
-        "make a block here, so most of an engine's time is the block's and not the writes'. Next: a loop without Python objects."
+        "The clients go round together: a block takes some 70 writes, and syncs, engines, workers and the load have their turns "
+        "mostly one after the other, on two cores that idle a fifth of the time. Most of an engine's time is the block's and not "
+        "the writes'. Next: a loop without Python objects."
     ),
     "one write": (
         "A write passes through six threads of two nodes, and through ten of three where its client is a follower's. These "
