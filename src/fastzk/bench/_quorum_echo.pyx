@@ -370,6 +370,7 @@ cdef class Member:
         self.next.logged = max(min(own, max(one, two)), min(one, two))
         is_news = self.next.logged > self.last.logged
         if is_news:
+            self.gathers_until_ms = monotonic_ms() + GATHER_MS
             with gil:
                 self.gathering.committed(self.waiting_count())
         if self.next.logged == self.last.block and buffer_live(&self.waiting) and self.wait_ms() <= 0:
@@ -379,9 +380,8 @@ cdef class Member:
                 self.told[i] = news.batches[i]
             log_put(&self.log, buffer_begin(&self.waiting), buffer_live(&self.waiting), self.next.block)
             self.last = self.next
-            self.gathers_until_ms = monotonic_ms() + GATHER_MS
             with gil:
-                self.gathering.proposed(self.waiting_count(), self.gathers_until_ms - GATHER_MS)
+                self.gathering.proposed(self.waiting_count(), monotonic_ms())
             buffer_clear(&self.waiting)
         elif is_news:
             self.last.logged = news.logged = self.next.logged
