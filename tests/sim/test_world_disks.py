@@ -62,7 +62,7 @@ def test_a_node_whose_log_fails_while_nobody_writes_ends(monkeypatch: pytest.Mon
     assert [type(error).__name__ for error in ended][:1] == ["LogFailed"]
 
 
-def test_no_vote_waits_behind_other_files() -> None:
+def test_no_vote_waits_behind_other_files(monkeypatch: pytest.MonkeyPatch) -> None:
     """Each change of the members is written down, too: a vote once waited for five of them, and nobody led meanwhile."""
     world = Calm()
     former = world.leader_host()
@@ -71,6 +71,7 @@ def test_no_vote_waits_behind_other_files() -> None:
         assert host.core is not None
         for _ in range(5):
             host.core.files.do(lambda: None)
+    monkeypatch.setattr(former, "start", lambda: None)  # else it may be the next leader, too
     former.crash("while its followers write much")
     world.run_for(3 * SLOW_US / 1_000_000)
     assert world.leader_host() is not former

@@ -4,10 +4,13 @@ large writes in parts are as one, whatever happens between them.
 Method: calm worlds (calm.py) in which a test fills disks; and whole worlds with their faults, whose trees may hardly grow and whose
 writes mostly go in parts, under the judge of every simulated world."""
 
+from dataclasses import replace
+
 import pytest
 from calm import Calm, applied_index, is_serving
 
 from fastzk.node.engine.snapshots import SnapshotPace
+from fastzk.raft.settings import Limits
 from support.model_room import SYSTEM_ERROR
 from support.world.draw import Draw
 from support.world.node import Host
@@ -91,6 +94,8 @@ def test_worlds_of_large_writes_and_little_room() -> None:
     def narrow(draw: Draw) -> None:
         draw.entry_max, draw.big_data, draw.reads, draw.readers = 120, 2_000, 0.1, 0
         draw.tree_bytes = (8_000, 6_000, 0)
+        # Else requests that are refused use up epochs, and no session expires to make room: each leader counts its time anew.
+        draw.peer_limits = replace(draw.peer_limits, counter_max=Limits().counter_max)
 
     refused = 0
     for seed in range(1, 9):
