@@ -9,7 +9,7 @@ from statistics import mean
 from typing import NamedTuple
 
 import pytest
-from calm import SESSION, Calm, calm
+from calm import SESSION, Calm
 
 from fastzk._core.apply.blocks import entries, make_entry
 from fastzk._core.apply.machine import Machine
@@ -17,7 +17,7 @@ from fastzk.defs import OpCode
 from fastzk.limits import GATHER_MS
 from fastzk.node.engine.worker_links import WRITES
 from fastzk.raft.messages import Range
-from support.world.draw import Draw
+from support.world.draw import Draw, only
 from support.world.node import Host
 from support.world.world import Simulation
 
@@ -143,14 +143,7 @@ class Hurried(Simulation):
 
     def __init__(self, seed: int) -> None:
         self.waits = 0
-        super().__init__(seed, events=20_000, change=self.change)
-
-    @staticmethod
-    def change(draw: Draw) -> None:
-        calm(draw)
-        draw.clients, draw.client_pause_us, draw.client_delay_us, draw.client_window, draw.reads = 4, 1500, 50, 1, 0.1
-        draw.crash = draw.leave = draw.partition = draw.worker_death = 0.6
-        draw.outage_us = 50_000
+        super().__init__(seed, events=20_000, change=only("hurried", seed))
 
     def after_turn(self, host: Host) -> None:
         super().after_turn(host)

@@ -68,7 +68,7 @@ FAULTS: tuple[tuple[str, object], ...] = (
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
-HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved", "written_over")
+HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved", "written_over", "hurried")
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
 STAYING = 3
 
@@ -144,6 +144,7 @@ class Draw:
     heard_late: float = 0.0
     moved: float = 0.0
     written_over: float = 0.0
+    hurried: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
     outage_us: int = 500_000
@@ -292,6 +293,11 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
     if drawn.written_over:
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 12_000
         drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
+    if drawn.hurried:
+        # Clients write again so soon that blocks wait for them, between faults that are over in a moment.
+        drawn.network.delay_us, drawn.sync_us, drawn.outage_us = 100, 500, 50_000
+        drawn.client_pause_us, drawn.client_delay_us, drawn.client_window, drawn.reads, drawn.readers = 1_500, 50, 1, 0.1, 0
+        drawn.crash = drawn.leave = drawn.partition = drawn.worker_death = 0.6
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0
