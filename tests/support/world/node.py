@@ -586,7 +586,7 @@ class Host:
         assert self.core is not None
         self.world.leads(self, self.core.peer.epoch)
 
-    def proposed(self, size: int) -> None:
+    def proposed(self, size: int, has_waited: bool) -> None:
         pass
 
     def synced(self, count: int, last_ns: int) -> None:

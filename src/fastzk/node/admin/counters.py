@@ -148,6 +148,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "request_bytes_max", GAUGE, "bytes", "the largest request that clients may send"),
     Counter(ENGINE, "rejoining", GAUGE, "", "1 while it does not count: it is new, or has lost data, and is not level yet"),
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
+    Counter(ENGINE, "proposals_waited", COUNTER, "", "blocks that have waited for the writers whom the one before had answered"),
 )
 COUNTERS = (*_SHARED, *OWN_COUNTERS)
 

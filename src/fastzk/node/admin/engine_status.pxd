@@ -9,6 +9,7 @@ cdef class EngineStatus:
     cdef long long _ticks
     cdef long long _leader_since_ms
     cdef long long _proposals
+    cdef long long _proposals_waited
     cdef long long _bytes_last
     cdef long long _bytes_min
     cdef long long _bytes_max
@@ -21,5 +22,5 @@ cdef class EngineStatus:
     cdef long long _first_committed
     cdef object _answering
 
-    cpdef proposed(self, long long size)
+    cpdef proposed(self, long long size, bint has_waited)
     cpdef synced(self, long long count, long long last_ns)

@@ -40,7 +40,7 @@ class EngineStatus:
         self._ticks = self._leader_since_ms = 0
         # Blocks proposed, and their sizes.
         self._proposals = self._bytes_last = self._bytes_min = self._bytes_max = 0
-        self._syncs = self._syncs_ns = 0
+        self._proposals_waited = self._syncs = self._syncs_ns = 0
         self._elections = ElectionCounts()
         self._has_peers = bool(setup.config.peers)
         self._memory_limit = memory_of(setup.config).limit
@@ -59,8 +59,9 @@ class EngineStatus:
         """This node leads from now on."""
         self._leader_since_ms = now_ms
 
-    def proposed(self, size: int) -> None:
-        """A block of so many bytes was proposed."""
+    def proposed(self, size: int, has_waited: bool) -> None:
+        """A block of so many bytes was proposed; has_waited: for writers."""
+        self._proposals_waited += has_waited
         self._bytes_min = min(size, self._bytes_min) if self._proposals else size
         self._bytes_max = max(size, self._bytes_max)
         self._bytes_last = size
@@ -110,6 +111,7 @@ class EngineStatus:
             "synced_followers": len(voters & peer.counted().keys()),
             "synced_observers": len(close - voters),
             "proposals": self._proposals,
+            "proposals_waited": self._proposals_waited,
             "proposal_bytes_last": self._bytes_last,
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
@@ -141,7 +143,7 @@ class EngineStatus:
                 sessions = self._sessions(expiry if is_leader else None, session_ms)
                 self._answering.append(self._asks.answer(message, sessions))
             elif message.what == RESET:
-                self._proposals = self._bytes_last = self._bytes_min = self._bytes_max = 0
+                self._proposals = self._proposals_waited = self._bytes_last = self._bytes_min = self._bytes_max = 0
                 self._answering.append(self._asks.answer(message, []))
         if self._answering:
             answering = self._answering.popleft()

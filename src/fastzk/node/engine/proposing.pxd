@@ -19,6 +19,7 @@ cdef class Proposing:
     cdef readonly Pending pending
     cdef public bint is_held
     cdef Gathering _gathering
+    cdef bint _has_waited
     cdef long long _now_ms
     cdef long long _wall_ms
     cdef long long _gathers_until_ms

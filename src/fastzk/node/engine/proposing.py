@@ -33,6 +33,7 @@ class Proposing:
         self.pending = Pending(pending_bytes_max)  # on a follower they leave at the end of the turn
         self.is_held = False  # what makes this node lead is not on its disk yet
         self._gathering = Gathering()
+        self._has_waited = False  # the next block, for writers
         self._now_ms, self._wall_ms, self._gathers_until_ms = now_ms, 0, 0
 
     def advance(self, now_ms: int, wall_ms: int) -> None:
@@ -54,6 +55,7 @@ class Proposing:
             self._gathering.committed(self.pending.count)
             if self._is_short():
                 self._gathers_until_ms = self._now_ms + GATHER_MS
+                self._has_waited = True
         return self.pending.count > 0 and self.may_propose()
 
     def is_gathering(self) -> bool:
@@ -93,7 +95,8 @@ class Proposing:
         self._peer.propose(count, block)
         self._gathers_until_ms = self._now_ms + GATHER_MS
         self._gathering.proposed(count, self._now_ms)
-        self._tells.proposed(len(block))
+        self._tells.proposed(len(block), self._has_waited)
+        self._has_waited = False
 
     def seal(self, entries: list[bytes], count: int, kind: int = 0) -> bytes:
         """The next block.  Raises NotLeader."""
