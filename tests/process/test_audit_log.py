@@ -98,6 +98,15 @@ def test_who_leaves_before_the_answer_is_in_it_too(disk: Path, tmp_path: Path) -
     assert sorted(written) == sorted(set(there) - {"zookeeper"})
 
 
+def test_ephemerals_of_an_expired_session_are_in_it_though_nobody_has_watched_for_seconds(disk: Path, tmp_path: Path) -> None:
+    path = tmp_path / "audit.log"
+    with Ensemble(1, disk, ["--workers", "1", "--audit-log", str(path), "--min-session-timeout", "3000"]) as ensemble:
+        with RawClient(ensemble.node(1).zk) as client:
+            client.connect(timeout_ms=3000)
+            client.call(Create("/e", b"", [make_acl("world", "anyone", all=True)], 1)).value(OpCode.CREATE)
+        wait_for(lambda: "ephemeralZNode" in path.read_text(), SERVE_S_MAX, "the line of the deletion")
+
+
 def test_a_file_that_cannot_be_written_keeps_the_node_from_starting(disk: Path, tmp_path: Path) -> None:
     node = Ensemble(1, disk, ["--audit-log", str(tmp_path / "none" / "audit.log")]).node(1)
     node.start()

@@ -1,6 +1,6 @@
 """Goal: whatever the timing, a client is told the truth in order: Z5, Z6, every read exact at its zxid, no reply lost or
 doubled, under lost leaders, repeats, slots used again, sessions that move between workers, expiry, local sessions that come into
-the log late, credentials, watches that are set again.
+the log late, credentials, watches that are set again, workers that are told no changes for a while.
 Method: two Servers over one real Machine in one process (tests/support/serving.py); hypothesis decides when entries leave, get
 lost and are applied, how much each worker is told, in what pieces bytes move.  Each client is a twin that holds every
 frame against the plain model's history; at the end all is let through, and nothing may be left unanswered."""
@@ -43,11 +43,12 @@ class ServeMachine(RuleBasedStateMachine):
         self.known: list[tuple[int, bytes]] = []  # sessions: id, password
         self.is_inside = False
 
-    @initialize(are_local=st.booleans())
-    def begin(self, are_local: bool) -> None:
+    @initialize(are_local=st.booleans(), sweeps=st.integers(0, 1))
+    def begin(self, are_local: bool, sweeps: int = 0) -> None:
         self.node = Node(PATHS, connections_max=4, local_sessions=are_local)
         for worker in (0, 0, 1):
             self.begin_connection(worker, 0, bytes(16), True, False, 1000)
+            self.sweep(worker, sweeps)
         self.let_through()
 
     @rule()
@@ -177,6 +178,12 @@ class ServeMachine(RuleBasedStateMachine):
             self.node.propose(make_entry(CLOSE, session_id=session_id, attach_zxid=attach_zxid))
 
     # --- the worker's Python
+
+    @rule(worker=st.integers(0, 1), times=st.integers(1, 2))
+    def sweep(self, worker: int, times: int) -> None:
+        """One without a watch does without changes then."""
+        for _ in range(times):
+            self.node.servers[worker].sweep_at(self.node.now_ms)
 
     @rule(worker=st.integers(0, 1))
     def judge(self, worker: int) -> None:

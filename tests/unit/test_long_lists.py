@@ -214,3 +214,16 @@ def test_a_request_with_something_else_behind_it_is_the_plain_one(tree: Tree) ->
     for behind in (b"", b"1234", b"123456789"):
         err, _, body = answer_body(tree.arena, OpCode.GET_CHILDREN2, packed(PATH) + b"\0" + behind)
         assert (err, len(records.decode_reply(OpCode.GET_CHILDREN2, body))) == (0, 2)
+
+
+def test_changes_are_not_given_up_while_a_list_that_is_to_be_watched_waits() -> None:
+    tree = Tree(COUNT)
+    slot = tree.connect()
+    tree.server.take_bytes(slot, ask(1, OpCode.GET_CHILDREN)[:-1] + b"\1", 1)
+    for _ in range(3):
+        tree.server.sweep_at(1)
+    assert tree.server.take_reads() == (0, b"")
+    while tree.server.read_lists():
+        pass
+    tree.write((OpCode.CREATE, make_create(child(COUNT))))
+    assert [head.xid for head, _ in tree.replies(slot)] == [1, -1]

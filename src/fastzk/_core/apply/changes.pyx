@@ -18,7 +18,7 @@ from fastzk._core.codes cimport (
 from fastzk._core.apply.worker_messages cimport outbox_change
 from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, znode_t
 from fastzk._core.tree.paths cimport PATH_SIZE_MAX
-from fastzk._core.tree.quota cimport quota_after_create, quota_after_delete, quota_after_set, quota_is_concerned
+from fastzk._core.tree.quota cimport quota_after_create, quota_after_delete, quota_after_set, quota_is_concerned, quota_is_limits
 from fastzk._core.tree.namespace cimport tree_create_hashed, tree_delete, tree_set_data, tree_stat
 from libc.stdint cimport int64_t
 from libc.string cimport memcpy, memset
@@ -81,14 +81,17 @@ cdef void announce(arena_t *a, outbox_t *out, int event, const moment_t *now, co
     cdef const znode_t *parent
     cdef const char *vector
     cdef uint32_t size = 0
-    if out.count == 0:
+    cdef int count = out.watching_count
+    if count < out.count and quota_is_concerned(a, znode.path, znode.path_size) and quota_is_limits(znode.path, znode.path_size):
+        count = out.count                           # every worker keeps the limits of requests
+    if count == 0:
         return
     vector = guard_of(a, znode.acl, &size)
-    outbox_change(out, event, now.zxid, znode.path, znode.path_size, vector, size)
+    outbox_change(out, count, event, now.zxid, znode.path, znode.path_size, vector, size)
     if event != EVENT_DATA_CHANGED:
         parent = <const znode_t *>arena_own(a, znode.parent)
         vector = guard_of(a, parent.acl, &size)
-        outbox_change(out, EVENT_CHILDREN_CHANGED, now.zxid, parent.path, parent.path_size, vector, size)
+        outbox_change(out, count, EVENT_CHILDREN_CHANGED, now.zxid, parent.path, parent.path_size, vector, size)
 
 
 cdef inline const char *guard_of(arena_t *a, ref_t acl, uint32_t *size) noexcept nogil:

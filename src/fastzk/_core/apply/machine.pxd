@@ -54,6 +54,8 @@ cdef class Machine:
     cpdef uint64_t ask(self) except? 0
     cpdef confirm(self, uint64_t question)
     cdef void look(self) noexcept
+    cdef void count_workers(self) noexcept nogil
+    cdef void set_watching(self, const entry_t *entry) noexcept nogil
 
     # Applies one entry.  Gives the operation's error code (0 is OK), or ENTRY_IGNORED.
     cdef int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil

@@ -21,13 +21,13 @@ from fastzk._core.memory.prefetch cimport AHEAD_MAX, ahead_apply
 from fastzk._core.memory.arena cimport arena_change, arena_write_begin, arena_write_end
 from fastzk._core.apply.blocks cimport entries_walk, entry_see
 from fastzk._core.codes cimport (
-    ERR_OK, ERR_SESSION_EXPIRED, ERR_SESSION_MOVED, OPCODE_ATTACH_SESSION, OPCODE_CLOCK, OPCODE_CLOSE_SESSION, OPCODE_CONFIG,
-    OPCODE_CREATE_SESSION, OPCODE_DELETE_CONTAINER, OPCODE_EPOCH, OPCODE_MEMBERS, OPCODE_PART, OPCODE_REJOIN, OPCODE_ROOM,
-    OPCODE_RULES, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
+    ERR_OK, ERR_SESSION_EXPIRED, ERR_SESSION_MOVED, OPCODE_ADD_WATCH, OPCODE_ATTACH_SESSION, OPCODE_CLOCK, OPCODE_CLOSE_SESSION,
+    OPCODE_CONFIG, OPCODE_CREATE_SESSION, OPCODE_DELETE_CONTAINER, OPCODE_EPOCH, OPCODE_MEMBERS, OPCODE_PART, OPCODE_REJOIN,
+    OPCODE_REMOVE_WATCHES, OPCODE_ROOM, OPCODE_RULES, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
 from fastzk._core.apply.worker_messages cimport WORKERS_MAX, answer_open, item_close, outbox_of, worker_out_t
 from fastzk._core.memory.layout cimport (
-    BLOCK_MAGIC, FZ_ASSERT, ITEM_RESULT, RULES_KNOWN, arena_header_t, block_t, buffer_append, buffer_clear, buffer_free, item_t,
-    result_t, session_t)
+    BLOCK_MAGIC, FZ_ASSERT, ITEM_READ, ITEM_RESULT, RULES_KNOWN, arena_header_t, block_t, buffer_append, buffer_clear, buffer_free,
+    item_t, result_t, session_t)
 from fastzk._core.apply.late_entries cimport past_begin_in, past_rules
 from fastzk._core.tree.session_results cimport results_body, results_find, results_keep
 from fastzk._core.tree.digest_samples cimport sample_t, samples_find, samples_look
@@ -94,8 +94,9 @@ cdef class Machine:
             raise ValueError(f"no more than {WORKERS_MAX} workers")
         memset(&self.out.workers[self.attached], 0, sizeof(worker_out_t))
         self.out.workers[self.attached].worker = worker
+        self.out.workers[self.attached].is_watching = True
         self.attached += 1
-        self.set_terse(self.is_terse)
+        self.count_workers()
 
     def remove_worker(self, uint16_t worker) -> None:
         """Forgets a worker and what it was not told.  Raises KeyError when it is not attached."""
@@ -103,12 +104,23 @@ cdef class Machine:
         buffer_free(&self.out.workers[i].items)
         self.attached -= 1
         self.out.workers[i] = self.out.workers[self.attached]
-        self.set_terse(self.is_terse)
+        self.count_workers()
 
     cpdef set_terse(self, bint is_terse):
         """Whether the workers are told only up to which zxid all is applied, and no item: enough for those without a client."""
         self.is_terse = is_terse
-        self.out.count = 0 if is_terse else self.attached
+        self.count_workers()
+
+    cdef void count_workers(self) noexcept nogil:
+        """And brings those that watch to the front."""
+        cdef worker_out_t *workers = self.out.workers
+        cdef int i, front = 0
+        self.out.count = 0 if self.is_terse else self.attached
+        for i in range(self.out.count):
+            if workers[i].is_watching:
+                workers[front], workers[i] = workers[i], workers[front]
+                front += 1
+        self.out.watching_count = front
 
     cpdef bytes take_items(self, uint16_t worker):
         """Takes what a worker is to be told, in zxid order; b"" when there is nothing.  Raises KeyError."""
@@ -291,6 +303,7 @@ cdef class Machine:
     def read(self, entries) -> None:
         """Answers reads that workers handed over (the payload of LINK_READ): an ITEM_READ for each, as soon as the write of its
         connection that it stands behind is applied, and before the next one is; a sync when ask() and confirm() allow it, too.
+        An addWatch among them asks for changes, a removeWatches does without (node/worker/watch_requests.pyx).
 
         Raises ValueError when the bytes are not entries of reads; what stands before the bad one is answered.
         """
@@ -301,14 +314,31 @@ cdef class Machine:
         with nogil:
             while at < end:
                 entry = entry_see(at, end)
-                if entry is NULL or (operation_kind(entry.op) != OPERATION_READ and entry.op != OPCODE_SYNC):
+                if entry is NULL:
                     break
                 if entry.op == OPCODE_SYNC:
                     self.newest_sync = self.waiting.question
-                waiting_take(&self.waiting, &self.arena.arena, &self.out, entry)
+                if entry.op == OPCODE_SYNC or operation_kind(entry.op) == OPERATION_READ:
+                    waiting_take(&self.waiting, &self.arena.arena, &self.out, entry)
+                elif entry.op == OPCODE_ADD_WATCH or entry.op == OPCODE_REMOVE_WATCHES:
+                    self.set_watching(entry)
+                else:
+                    break
                 at += entry.size
         if at < end:
             raise ValueError("not entries of reads")
+
+    cdef void set_watching(self, const entry_t *entry) noexcept nogil:
+        """Who asks for changes is answered where they begin."""
+        cdef worker_out_t *worker
+        cdef int i
+        for i in range(self.attached):
+            worker = &self.out.workers[i]
+            if worker.worker == entry.worker:
+                worker.is_watching = entry.op == OPCODE_ADD_WATCH
+                if worker.is_watching:
+                    item_close(&worker.items, answer_open(&worker.items, ITEM_READ, self.applied_zxid, entry, ERR_OK))
+        self.count_workers()
 
     def begin_questions(self, uint64_t life) -> None:
         """Numbers them from this on, which no other process of this node has."""

@@ -24,12 +24,14 @@ cdef enum:
 
 ctypedef struct worker_out_t:
     uint16_t worker             # its number
+    bint is_watching            # it is told every change; else those of quotas' limits only
     buffer_t items              # what it will be told next
 
 
 ctypedef struct outbox_t:
     uint16_t node_id            # ours: only entries of our own workers are answered
     int count                   # workers that get items
+    int watching_count          # of them; they stand first
     bint is_recording           # an answer that is nobody's here goes to `elsewhere`
     buffer_t elsewhere
     worker_out_t workers[WORKERS_MAX]
@@ -123,20 +125,18 @@ cdef inline item_t *item_whole(buffer_t *out, uint16_t kind, uint64_t zxid, size
     return item
 
 
-cdef inline void outbox_change(outbox_t *out, uint16_t event, uint64_t zxid, const char *path, uint32_t path_size,
+cdef inline void outbox_change(outbox_t *out, int count, uint16_t event, uint64_t zxid, const char *path, uint32_t path_size,
                                const char *vector, uint32_t vector_size) noexcept nogil:
-    """Tells every worker of a change that watches may wait for; the ACL vector says who may know, size 0 anyone."""
+    """Tells the first workers, one at least, of a change; the ACL vector says who may know, size 0 anyone."""
     cdef item_t *item
     cdef int i
-    if out.count == 0:
-        return
     item = item_whole(&out.workers[0].items, ITEM_CHANGE, zxid, path_size + vector_size)
     item.event = event
     item.connection = path_size
     memcpy(item.body, path, path_size)
     if vector_size:
         memcpy(item.body + path_size, vector, vector_size)
-    for i in range(1, out.count):
+    for i in range(1, count):
         buffer_append(&out.workers[i].items, item, item.size)
 
 

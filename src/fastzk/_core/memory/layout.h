@@ -295,9 +295,9 @@ _Static_assert(offsetof(item_t, body) == 56, "an item's body begins at 56");
 
 enum {
     ITEM_RESULT = 1,  /* a write of this worker's connection has been applied */
-    ITEM_CHANGE = 2,  /* a change that watches may wait for; goes to every worker, before the result of its write */
+    ITEM_CHANGE = 2,  /* a change that watches may wait for; goes to workers that have some, before the result of its write */
     ITEM_SESSION = 3, /* a session is over or speaks through another connection; goes to every worker */
-    ITEM_READ = 4,    /* the answer to a read that the worker had handed over */
+    ITEM_READ = 4,    /* the answer to a read that the worker had handed over; of no connection: changes are told from here on */
 };
 
 /* Head of each message between a worker and its engine, both ways; one message of a ring = head + payload. */
@@ -318,7 +318,7 @@ enum {
     LINK_WELCOME = 2, /* engine: start at zxid */
     LINK_WRITES = 3,  /* worker: entries, in each session's order */
     LINK_TOUCH = 4,   /* worker: u64 ids of the sessions heard of since the last TOUCH */
-    LINK_READ = 5,    /* worker: entries whose op is a read that kept losing against the writer */
+    LINK_READ = 5,    /* worker: entries of reads that the engine is to answer; whether it needs changes */
     LINK_STATUS = 6,  /* engine: status_t */
     LINK_COMMIT = 7,  /* engine: items, in zxid order */
 };

@@ -108,6 +108,8 @@ cdef class Slots:
     # What is known here may be older than anybody can tell: reads wait until the ensemble has answered.
     cdef void doubt(self, uint64_t now_ms) noexcept nogil
     cdef void ask_ensemble(self) noexcept nogil
+    # Appends an entry of no connection, without a body.
+    cdef entry_t *own_entry(self, buffer_t *out, int32_t op) noexcept nogil
 
     # What a connection is sent, and its end.
     cdef bint name(self, connection_t *c, const char *address, uint32_t size, uint16_t port) noexcept nogil

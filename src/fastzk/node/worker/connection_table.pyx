@@ -394,19 +394,20 @@ cdef class Slots:
         self.ask_ensemble()
 
     cdef void ask_ensemble(self) noexcept nogil:
-        cdef entry_t *entry = <entry_t *>buffer_room(&self.writes, ENTRY_HEAD)
+        cdef entry_t *entry = self.own_entry(&self.writes, OPCODE_SYNC)
         self.questions += 1
         self.asked_ms = self.now_ms
-        memset(entry, 0, ENTRY_HEAD)
-        entry.size = ENTRY_HEAD
-        entry.op = OPCODE_SYNC
         entry.attach_zxid = self.incarnation        # a log that is replayed answers the questions of others
         entry.serial = self.questions
-        entry.node_id = self.node_id
-        entry.worker = self.worker
-        entry.connection = NO_CONNECTION
-        self.writes.size += ENTRY_HEAD
         self.writes_count += 1
+
+    cdef entry_t *own_entry(self, buffer_t *out, int32_t op) noexcept nogil:
+        cdef entry_t *entry = <entry_t *>buffer_room(out, ENTRY_HEAD)
+        memset(entry, 0, ENTRY_HEAD)
+        entry.size, entry.op = ENTRY_HEAD, op
+        entry.node_id, entry.worker, entry.connection = self.node_id, self.worker, NO_CONNECTION
+        out.size += ENTRY_HEAD
+        return entry
 
     cdef void put_entry(self, connection_t *c, int32_t slot, int32_t op, int32_t cxid, uint64_t serial, const char *body,
                         size_t size) noexcept nogil:

@@ -56,8 +56,8 @@ cdef class EngineLink:
         return self.round, self.status.epoch, self.status.leader_id, self.status.role, self.status.is_serving
 
     def begin_overhearing(self):
-        """From now on what passes is kept for take_overheard()."""
-        self.is_overheard = True
+        """From now on what passes is kept for take_overheard(), every change with it."""
+        self.is_overheard = self.server.keeps_changes = True
 
     def take_overheard(self):
         """What has passed since."""

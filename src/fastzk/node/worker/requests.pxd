@@ -1,13 +1,13 @@
 """The requests of a worker's connections: bytes in, reads answered, writes passed on, the rest kept until it can be taken."""
 
 from fastzk.node.worker.connection cimport connection_t
-from fastzk.node.worker.credentials cimport Credentials
 from fastzk.node.worker.long_lists cimport long_list_t
+from fastzk.node.worker.watch_requests cimport WatchRequests
 from fastzk._core.tree.reads cimport read_t
-from libc.stdint cimport int32_t, uint32_t, uint64_t
+from libc.stdint cimport int32_t, uint64_t
 
 
-cdef class Requests(Credentials):
+cdef class Requests(WatchRequests):
     cdef long_list_t long_list
 
     # The transport's side.  now_ms is monotonic.
@@ -42,10 +42,6 @@ cdef class Requests(Credentials):
     cdef void wait_for_list(self, connection_t *c, int32_t slot) noexcept nogil
     cdef bint list_of(self, connection_t *c, int32_t slot) noexcept nogil
     cdef void note(self, connection_t *c, int32_t op, int32_t xid) noexcept nogil
-    cdef void rewatch(self, connection_t *c, int32_t slot, int32_t xid, const read_t *read, uint64_t zxid, uint64_t handled,
-                      const char *verdicts) noexcept nogil
-    cdef void answer_watch(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body,
-                           size_t size) noexcept nogil
     cdef bint write(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body, size_t size) noexcept nogil
     cdef bint write_parts(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body,
                           size_t size) noexcept nogil

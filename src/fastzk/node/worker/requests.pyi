@@ -1,5 +1,5 @@
 """The requests of a worker's connections.  Python's face of them is in serve.pyi."""
 
-from fastzk.node.worker.credentials import Credentials
+from fastzk.node.worker.watch_requests import WatchRequests
 
-class Requests(Credentials): ...
+class Requests(WatchRequests): ...

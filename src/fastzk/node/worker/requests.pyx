@@ -6,7 +6,7 @@
     write         passed on to the engine
     ping          answered at once
     close         a write after which nothing more is taken
-    watches       of the present: as of what is handled
+    watches       of the present, as of what is handled: watch_requests.pyx
     credentials   judged by the worker's Python: credentials.pyx
     else          Unimplemented, and the connection closes, as ZooKeeper does
 
@@ -20,34 +20,30 @@ Rules:
 
 from fastzk._core.memory.prefetch cimport ahead_look, ahead_pays
 from fastzk._core.codes cimport (
-    ERR_BAD_ARGUMENTS, ERR_EPHEMERAL_ON_LOCAL_SESSION, ERR_MARSHALLING, ERR_NOT_READ_ONLY, ERR_NO_NODE, ERR_NO_WATCHER,
+    ERR_BAD_ARGUMENTS, ERR_EPHEMERAL_ON_LOCAL_SESSION, ERR_MARSHALLING, ERR_NOT_READ_ONLY, ERR_NO_NODE,
     ERR_SYSTEM, ERR_THROTTLED_OP, ERR_UNIMPLEMENTED, OPCODE_ADD_WATCH, OPCODE_AUTH, OPCODE_CHECK_WATCHES, OPCODE_CLOSE_SESSION,
     OPCODE_EXISTS, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA, OPCODE_PART, OPCODE_PING, OPCODE_REMOVE_WATCHES,
     OPCODE_SASL, OPCODE_SET_WATCHES, OPCODE_SET_WATCHES2, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, OPERATION_WRITE,
-    STATE_CONNECTED, XID_EVENT, XID_PING, operation_kind)
+    XID_PING, operation_kind)
 from fastzk.node.worker.connection cimport (
     AGAIN_NONE, CONNECTION_CLOSING, CONNECTION_FREE, CONNECTION_NEW, CONNECTION_OPEN, CONNECTION_WAITING, WAITS_CHILDREN, WAITS_NOT,
     FRAME_HEAD, connection_backlog, connection_head, connection_is_level, connection_takes_in_place)
 from fastzk.node.worker.handshake cimport HANDSHAKE_SIZE_MAX
 from fastzk.node.worker.long_lists cimport long_list_begin, long_list_free, long_list_step, long_list_t
 from fastzk._core.memory.layout cimport (
-    FZ_ASSERT, buffer_append, buffer_be32, buffer_begin, buffer_clear, buffer_consume, buffer_live, buffer_room, load_be32)
-from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
+    FZ_ASSERT, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_live, buffer_room, load_be32)
+from fastzk._core.jute cimport jute_bytes, jute_over, jute_t
 from fastzk._core.apply.local_sessions cimport makes_ephemeral
 from fastzk._core.apply.parts cimport WHOLE_HEAD, parts_are_known
 from fastzk._core.tree.reads cimport READ_LONG, READ_LOST, read_answer, read_decode, read_expect
-from fastzk._core.tree.set_watches cimport (
-    WATCH_CHILD, WATCH_DATA, WATCH_PERSISTENT, WATCH_RECURSIVE, rewatch_begin, rewatch_next, rewatch_t)
+from fastzk._core.tree.set_watches cimport WATCH_CHILD, WATCH_DATA
 from fastzk.node.worker.connection_table cimport BACKLOG_PAUSE, ENTRY_HEAD
 from fastzk.node.worker.request_limits cimport limits_count, limits_of, limits_permit, limits_spend
-from fastzk.node.worker.watches cimport WATCHES_CHILDREN, WATCHES_RECURSIVE, watches_arm, watches_check, watches_remove
+from fastzk.node.worker.watch_requests cimport ZXID_NONE
 from libc.stdint cimport int32_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
 cdef enum:
-    ZXID_NONE = -1              # what the headers of replayed events and of refused operations show
-    MODE_PERSISTENT = 0         # of addWatch
-    MODE_RECURSIVE = 1
     REQUEST_HEAD = 8            # xid, type
 
     # Limits, and why.
@@ -69,7 +65,8 @@ cdef enum:
     PENDING_PART = 32           # of one connection, while all together have PENDING_MAX: they take some 20 ms
 
 
-cdef const char *ADDED = b"\0\0\0\0"     # addWatch's reply: an ErrorResponse that says 0
+cdef inline bint may_arm(const read_t *read) noexcept nogil:
+    return read.is_watching or read.op == OPCODE_SET_WATCHES or read.op == OPCODE_SET_WATCHES2
 
 
 cdef bint has_write_behind(const char *at, size_t size) noexcept nogil:
@@ -92,7 +89,7 @@ cdef bint has_write_behind(const char *at, size_t size) noexcept nogil:
     return False
 
 
-cdef class Requests(Credentials):
+cdef class Requests(WatchRequests):
 
     def __dealloc__(self):
         long_list_free(&self.long_list)
@@ -280,6 +277,8 @@ cdef class Requests(Credentials):
         if op == OPCODE_ADD_WATCH or op == OPCODE_REMOVE_WATCHES or op == OPCODE_CHECK_WATCHES:
             if buffer_live(&c.held):
                 return False                        # as of now: all that was to be sent before has been
+            if op == OPCODE_ADD_WATCH and not self.may_watch(c, slot):
+                return False
             self.answer_watch(c, slot, op, xid, body, size)
             return True
         # ZooKeeper knows of no state that this was answered at, and says so.
@@ -323,7 +322,7 @@ cdef class Requests(Credentials):
         if c.identify_serial or buffer_live(&c.handed) > HANDED_MAX:
             return False
         if op != OPCODE_SYNC:
-            if read_decode(&read, op, body, size) != 0:
+            if read_decode(&read, op, body, size) != 0 or (may_arm(&read) and not self.may_watch(c, slot)):
                 return False
             expected = read_expect(&self.arena.arena, &read)
             if not connection_is_level(c) and (expected > EXPECTED_ALONE or (
@@ -352,7 +351,7 @@ cdef class Requests(Credentials):
         return True
 
     cdef bint read(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body, size_t size) noexcept nogil:
-        """Answers a read, or has the engine do it when the writer wins every try; False: it waits for a long list."""
+        """Answers a read, or has the engine do it when the writer wins every try; False: it waits for a long list or changes."""
         cdef read_t read
         cdef uint64_t zxid = 0
         cdef int32_t err = read_decode(&read, op, body, size)
@@ -366,6 +365,8 @@ cdef class Requests(Credentials):
         if (op == OPCODE_GET_DATA or op == OPCODE_EXISTS) and not read.is_watching and connection_takes_in_place(c):
             self.read_in_place(c, slot, xid, &read)
             return True
+        if may_arm(&read) and not self.may_watch(c, slot):
+            return False
         buffer_clear(&self.answer)
         err = read_answer(&self.arena.arena, &read, &self.answer, &zxid)
         if err <= READ_LOST:
@@ -464,62 +465,9 @@ cdef class Requests(Credentials):
             return
         if read.is_watching and (err == 0 or (err == ERR_NO_NODE and read.op == OPCODE_EXISTS)):
             kind = WATCH_CHILD if read.op == OPCODE_GET_CHILDREN or read.op == OPCODE_GET_CHILDREN2 else WATCH_DATA
-            if watches_arm(self.watches, read.path, read.path_size, kind, slot, zxid, handled) != 0:
-                self.end(c, slot)                   # no memory: rather no reply than a watch that never fires
+            if not self.arm(c, slot, read.path, read.path_size, kind, zxid, handled):
                 return
         self.put_answer(c, slot, handled, xid, zxid, err, answer, size)
-
-    cdef void rewatch(self, connection_t *c, int32_t slot, int32_t xid, const read_t *read, uint64_t zxid, uint64_t handled,
-                      const char *verdicts) noexcept nogil:
-        """setWatches was judged at `zxid`: replays what the client has missed, arms the rest as of then, and replies."""
-        cdef rewatch_t walk = rewatch_begin(read)
-        cdef const char *path
-        cdef uint32_t size = 0
-        cdef int kind = 0
-        while True:
-            path = rewatch_next(&walk, &size, &kind)
-            if path is NULL:
-                break
-            if verdicts[0]:
-                buffer_clear(&self.event)
-                buffer_be32(&self.event, verdicts[0])
-                buffer_be32(&self.event, STATE_CONNECTED)
-                buffer_be32(&self.event, size)
-                buffer_append(&self.event, path, size)
-                self.put_shown(c, slot, handled, XID_EVENT, zxid, ZXID_NONE, 0, buffer_begin(&self.event),
-                               buffer_live(&self.event))
-            elif watches_arm(self.watches, path, size, kind, slot, zxid, handled) != 0:
-                self.end(c, slot)
-                return
-            verdicts += 1
-        self.put_answer(c, slot, handled, xid, zxid, 0, NULL, 0)
-
-    cdef void answer_watch(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body,
-                           size_t size) noexcept nogil:
-        """addWatch: string path, int mode; checkWatches and removeWatches: string path, int type.  As of what is handled."""
-        cdef jute_t r = jute_over(body, size)
-        cdef int32_t path_size = 0
-        cdef const char *path = jute_bytes(&r, &path_size)
-        cdef int32_t which = jute_int(&r)
-        cdef bint is_there
-        if r.failed or path is NULL:
-            self.answer_now(c, slot, xid, ERR_MARSHALLING)
-        elif op == OPCODE_ADD_WATCH:
-            if which != MODE_PERSISTENT and which != MODE_RECURSIVE:
-                self.answer_now(c, slot, xid, ERR_MARSHALLING)
-            elif watches_arm(self.watches, path, <uint32_t>path_size, WATCH_PERSISTENT if which == MODE_PERSISTENT else
-                             WATCH_RECURSIVE, slot, self.handled_zxid, self.handled_zxid) != 0:
-                self.end(c, slot)
-            else:
-                self.put_answer(c, slot, self.handled_zxid, xid, self.handled_zxid, 0, ADDED, 4)
-        elif which < WATCHES_CHILDREN or which > WATCHES_RECURSIVE:
-            self.answer_now(c, slot, xid, ERR_MARSHALLING)
-        else:
-            if op == OPCODE_CHECK_WATCHES:
-                is_there = watches_check(self.watches, path, <uint32_t>path_size, which, slot)
-            else:
-                is_there = watches_remove(self.watches, path, <uint32_t>path_size, which, slot)
-            self.answer_now(c, slot, xid, 0 if is_there else ERR_NO_WATCHER)
 
     # --- writes
 

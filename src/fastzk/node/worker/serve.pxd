@@ -3,7 +3,7 @@
 The transport (node/worker/io_loop.pyx) moves the bytes; everything that is decided is decided here, so that it can be tested and
 simulated.  A connection is a slot; both wires use it alike (a ZeroMQ message is simply more bytes of frames).
 
-In layers, each a class above the one before: slots, entrance, credentials, requests, and here the commit batches.
+In layers, each a class above the one before: slots, entrance, credentials, watches, requests, and here the commit batches.
 
 Order on a connection, which is all that Z5 and Z6 need:
   * Requests are taken one by one.  A write is passed on and the next request is looked at; a read, when writes of the same

@@ -27,6 +27,7 @@ from fastzk._core.tree.reads cimport read_decode, read_t
 from fastzk._core.apply.parts cimport RESULT_OF_PART
 from fastzk.node.worker.connection_table cimport NO_CONNECTION
 from fastzk.node.worker.request_limits cimport limits_count, limits_heed
+from fastzk.node.worker.watch_requests cimport CHANGES_TOLD
 from fastzk.node.worker.weights cimport WEIGHT_STEP
 from fastzk.node.worker.watches cimport watches_count, watches_fire
 from libc.stdint cimport int32_t, uint32_t, uint64_t
@@ -57,12 +58,14 @@ cdef class Server(Requests):
 
     cdef void sweep(self, uint64_t now_ms) noexcept nogil:
         cdef connection_t *c
+        cdef bint are_reads_left = buffer_live(&self.long_list.waiting) != 0
         cdef int32_t slot
         self.now_ms = now_ms
         for slot in range(self.slots_used):
             c = &self.connections[slot]
             if c.state == CONNECTION_FREE:
                 continue
+            are_reads_left |= buffer_live(&c.handed) != 0
             if c.state == CONNECTION_NEW:
                 if now_ms - c.since_ms > NEW_MS_MAX:
                     self.end(c, slot)
@@ -75,6 +78,7 @@ cdef class Server(Requests):
                 self.break_silence(c, slot)
             if now_ms - c.heard_ms > 1000:
                 connection_shrink(c, 0)
+        self.tend_changes(are_reads_left)
         self.prune()
         self.feed_starved()
 
@@ -231,7 +235,7 @@ cdef class Server(Requests):
         self.put_answer(c, slot, item.zxid, c.last_xid, item.zxid, ERR_OK, NULL, 0)
 
     cdef void take_read(self, const item_t *item, const char *body) noexcept nogil:
-        """The engine answers a read that was handed over, the first that was not answered yet."""
+        """The engine answers a read that was handed over, the first that was not answered yet; or that changes are told again."""
         cdef int32_t slot = <int32_t>item.connection
         cdef connection_t *c
         cdef const char *frame
@@ -239,6 +243,8 @@ cdef class Server(Requests):
         cdef read_t read
         cdef int err
         if item.connection >= <uint32_t>self.slots_used:
+            if item.connection == NO_CONNECTION:
+                self.changes = CHANGES_TOLD         # those who wait for it are starved, which the end of the batch looks at
             return
         c = self.at(slot)
         if c.state != CONNECTION_OPEN or buffer_live(&c.handed) == 0:
