@@ -80,6 +80,10 @@ class LogMachine(RuleBasedStateMachine):
     def deliver(self, bytes_max: int) -> None:
         self.delivered.extend(self.log.take_committed(bytes_max))
 
+    @rule()
+    def forget_delivered(self) -> None:
+        self.log.forget_delivered()
+
     @precondition(lambda self: min(self.log.delivered_index, self.log.synced_index) >= self.log.first_index)
     @rule(data=st.data())
     def compact(self, data: st.DataObject) -> None:

@@ -3,6 +3,7 @@
 Method: peers driven by hand, message by message; RaftScript brings them where the test begins.
 """
 
+import sys
 from random import Random
 
 import pytest
@@ -321,6 +322,15 @@ def test_what_the_window_no_longer_holds_comes_from_the_disk() -> None:
         story.run(command)
     assert story.disks[3].ranges() == story.disks[1].ranges()
     assert story.disks[3].last_index == 41
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_only_who_has_others_to_send_it_to_keeps_what_is_applied_in_memory(count: int) -> None:
+    story = script(f"nodes {count}", "elect 1", "stabilize", "propose 1 1 some", "stabilize")
+    (last,) = story.disks[1].read(story.disks[1].last_index, 1)
+    holders = sys.getrefcount(last)
+    story.run("tick 1")
+    assert holders - sys.getrefcount(last) == (count == 1)
 
 
 def test_a_hint_skips_a_whole_foreign_epoch() -> None:

@@ -263,6 +263,13 @@ class RaftLog:
         assert edge <= self.delivered_index, f"the log begins behind {edge}, and {self.delivered_index} is delivered"
         while self._memberships and self._memberships[0][0] <= edge:
             self._base = self._memberships.pop(0)
+        self._forget(edge)
+
+    def forget_delivered(self) -> None:
+        """Nobody is to be sent anything: the window keeps only what is still to be synced or applied."""
+        self._forget(min(self.delivered_index, self.synced_index))
+
+    def _forget(self, edge: int) -> None:
         keep = bisect_right(self._firsts, edge)
         self._window_bytes -= sum(entries.size + RANGE_BYTES_OVERHEAD for entries in self._window[:keep])
         del self._window[:keep], self._firsts[:keep]

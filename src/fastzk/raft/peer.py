@@ -201,6 +201,8 @@ class Peer(Elector):
         """One unit of time has passed."""
         self._is_stirred = True
         if self._leader is not None:
+            if len(self.membership.ids) == 1:
+                self._log.forget_delivered()
             if not self._leader.tick(self._election_ticks, self._heartbeat_ticks):
                 # Who still hears it learns from its asking that it leads no more.
                 self._look_for_leader()
