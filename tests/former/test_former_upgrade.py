@@ -15,7 +15,7 @@ from fastzk.defs import OpCode
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
 from fastzk.storage.data_directory import RULES_NAME, DataDirectory
-from fastzk.testing.ensemble import Node, wait_for
+from fastzk.testing.ensemble import Node, four_letter_word, wait_for
 from former import SESSION_S, SNAPSHOT_ENTRIES, USER, fill
 from support.clients import native_client
 from support.command import fastzk
@@ -46,6 +46,11 @@ def formats(node: Node) -> tuple[int, set[int]]:
         with suppress(FileNotFoundError):  # a snapshot covers it
             versions.update(path.read_bytes()[4:5])
     return int((node.data_dir / "identity").read_text().split()[1]), versions
+
+
+def are_open(nodes: GrowingEnsemble) -> set[bool]:
+    """What they say of their upgrade."""
+    return {"zk_upgrade_open\t1\n" in four_letter_word(node.zk, "mntr") for node in nodes.nodes}
 
 
 @pytest.mark.process
@@ -79,7 +84,9 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
             assert {path.read_bytes()[8:12] for path in snapshots} == {SNAPSHOT_VERSION}
             nodes.restart(node)
             nodes.wait_all_serving()
+        wait_for(lambda: are_open(nodes) == {True}, 30, "all nodes to say that the way back is open")
         fastzk(tmp_path, "finalize", FASTZK_SERVERS=nodes.native_hosts, FASTZK_AUTH=f"digest:{SUPER}")
+        wait_for(lambda: are_open(nodes) == {False}, 30, "all nodes to say that the upgrade is ended")
         client.set("/open", b"by new rules")
         assert nodes.nodes[0].stop() == 0
         assert OpCode.RULES in logged(nodes.nodes[0]) - known

@@ -149,6 +149,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "rejoining", GAUGE, "", "1 while it does not count: it is new, or has lost data, and is not level yet"),
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
     Counter(ENGINE, "proposals_waited", COUNTER, "", "blocks that have waited for the writers whom the one before had answered"),
+    Counter(ENGINE, "upgrade_open", GAUGE, "", "1 while a former version can come back: `fastzk finalize` ends that"),
 )
 COUNTERS = (*_SHARED, *OWN_COUNTERS)
 

@@ -243,7 +243,8 @@ class Engine:
 
     def _publish(self) -> None:
         core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
-        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, core.rejoining.unsound())
+        unsound, rules = core.rejoining.unsound(), core.machine.rules
+        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, unsound, rules)
         self._has_said_sound = core.peer.is_sound
 
     def _tell_load(self) -> None:
