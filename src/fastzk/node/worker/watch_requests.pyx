@@ -8,7 +8,7 @@ A worker without a watch has no use for changes, and they are most of what the e
 
 Both words go to the engine as reads of no connection, so they keep their order.
 
-Rule: a watch is armed only while changes are told.  That is as of the answer's zxid or a later one, and every change above it comes.
+Rule: a watch is armed only while changes are told: so as of the answer's zxid or a later one, and every change above it comes.
 Rule: changes are not given up while a request that may arm a watch is with the engine, or waits for a long list."""
 
 from fastzk._core.codes cimport (
