@@ -144,4 +144,15 @@ static inline uint64_t hash_bytes(const char *at, size_t size, uint64_t seed) {
     return hash_end(hash, at, size);
 }
 
+/* The same of two that have one size.  Each step waits for the one before, so two side by side take hardly longer than one. */
+static inline void hash_both(const char *one, const char *other, size_t size, uint64_t seed, uint64_t *hashes) {
+    uint64_t a = hash_begin(size, seed), b = a;
+    for (; size > 16; one += 16, other += 16, size -= 16) {
+        a = hash_step(a, one);
+        b = hash_step(b, other);
+    }
+    hashes[0] = hash_end(a, one, size);
+    hashes[1] = hash_end(b, other, size);
+}
+
 #endif

@@ -105,6 +105,15 @@ typedef struct __attribute__((packed)) {
 
 _Static_assert(sizeof(time48_t) == 6, "a time has six bytes");
 
+/* time->ms, loaded in the pieces that it is stored in: one load of eight bytes would wait until those have reached the cache. */
+static inline uint64_t time48_ms(const time48_t *time) {
+    uint32_t low;
+    uint16_t high;
+    memcpy(&low, time, 4);
+    memcpy(&high, (const char *)time + 4, 2);
+    return (uint64_t)high << 32 | low;
+}
+
 /* One znode.  Its path follows at `path`, path_size bytes, no terminator.  There are millions: each field has the room it needs. */
 typedef struct {
     uint64_t czxid;

@@ -39,6 +39,7 @@ cdef extern from "layout.h" nogil:
 
     void FZ_ASSERT(bint condition)
     size_t padded8(size_t size)
+    uint64_t time48_ms(const time48_t *time)
 
     ctypedef struct arena_header_t:
         uint64_t magic
@@ -253,6 +254,7 @@ cdef extern from "bytes.h" nogil:
     void buffer_clear(buffer_t *b)
     void buffer_free(buffer_t *b)
     uint64_t hash_bytes(const char *at, size_t size, uint64_t seed)
+    void hash_both(const char *one, const char *other, size_t size, uint64_t seed, uint64_t *hashes)
     uint64_t hash_begin(size_t size, uint64_t seed)
     uint64_t hash_more(uint64_t hash, const char *at, size_t size)
     uint64_t hash_end(uint64_t hash, const char *at, size_t size)

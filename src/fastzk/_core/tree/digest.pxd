@@ -3,8 +3,8 @@
 Whoever changes a znode takes its old parts out of the header's sum and puts the new ones in; H2 is computed again only when
 the data changes.  It is the same on every node that applied the same entries.  It finds accidents, not forgers."""
 
-from fastzk._core.memory.arena cimport arena_t
-from fastzk._core.memory.layout cimport FZ_ASSERT, FZ_DEBUG, hash_bytes, mix64, znode_t
+from fastzk._core.memory.arena cimport arena_change_header, arena_own, arena_t
+from fastzk._core.memory.layout cimport FZ_ASSERT, FZ_DEBUG, acl_t, arena_header_t, hash_both, hash_bytes, mix64, time48_ms, znode_t
 from fastzk._core.tree.znode cimport PATH_SEED, is_session_id
 from libc.stdint cimport uint32_t, uint64_t
 
@@ -16,6 +16,10 @@ cdef extern from *:
     #define DATA_SEED 0x9fb21c651e98df25ull
     """
     uint64_t HIGH_SEED, STAT_SEED, DATA_SEED
+
+
+ctypedef struct stat_words_t:   # what H1 is of, beside the path
+    uint64_t word[9]
 
 
 # `hash` is path_hash() of the znode's path.  Between take and put the znode is changed; its data only if both are told so.
@@ -31,21 +35,25 @@ cdef inline void spread(uint64_t content, uint64_t hash, uint64_t *low, uint64_t
     high[0] = mix64(content ^ PATH_SEED, hash ^ HIGH_SEED)
 
 
+cdef inline void stat_words(const znode_t *znode, uint32_t acl_hash, stat_words_t *words) noexcept nogil:
+    cdef uint32_t children = 0 if is_session_id(znode.ephemeral_owner) else znode.child_count
+    words.word[0] = znode.czxid
+    words.word[1] = znode.mzxid
+    words.word[2] = znode.pzxid
+    words.word[3] = time48_ms(&znode.ctime)
+    words.word[4] = time48_ms(&znode.mtime)
+    words.word[5] = znode.ephemeral_owner
+    words.word[6] = <uint64_t><uint32_t>znode.version << 32 | <uint32_t>znode.cversion
+    words.word[7] = <uint64_t><uint32_t>znode.aversion << 32 | children
+    words.word[8] = <uint64_t>acl_hash << 32 | znode.data_size
+
+
 cdef inline void digest_of_stat(const znode_t *znode, uint32_t acl_hash, uint64_t hash, uint64_t *low,
                                 uint64_t *high) noexcept nogil:
     """The part of a znode's fields and its ACL's hash."""
-    cdef uint64_t word[9]
-    cdef uint32_t children = 0 if is_session_id(znode.ephemeral_owner) else znode.child_count
-    word[0] = znode.czxid
-    word[1] = znode.mzxid
-    word[2] = znode.pzxid
-    word[3] = znode.ctime.ms
-    word[4] = znode.mtime.ms
-    word[5] = znode.ephemeral_owner
-    word[6] = <uint64_t><uint32_t>znode.version << 32 | <uint32_t>znode.cversion
-    word[7] = <uint64_t><uint32_t>znode.aversion << 32 | children
-    word[8] = <uint64_t>acl_hash << 32 | znode.data_size
-    spread(hash_bytes(<const char *>word, sizeof(word), hash ^ STAT_SEED), hash, low, high)
+    cdef stat_words_t words
+    stat_words(znode, acl_hash, &words)
+    spread(hash_bytes(<const char *>&words, sizeof(words), hash ^ STAT_SEED), hash, low, high)
 
 
 cdef inline void digest_of_data(const char *data, uint32_t size, uint64_t hash, uint64_t *low, uint64_t *high) noexcept nogil:
@@ -59,6 +67,11 @@ cdef inline void digest_add(uint64_t *low, uint64_t *high, uint64_t plus_low, ui
     high[0] += plus_high + (low[0] < plus_low)
 
 
+cdef inline void digest_subtract(uint64_t *low, uint64_t *high, uint64_t minus_low, uint64_t minus_high) noexcept nogil:
+    high[0] -= minus_high + (low[0] < minus_low)
+    low[0] -= minus_low
+
+
 cdef inline void digest_check(arena_t *a, uint64_t zxid) noexcept nogil:
     """Debug builds: now and then, by the zxid, the sum must be what a fresh computation gives."""
     cdef uint64_t low
@@ -66,3 +79,35 @@ cdef inline void digest_check(arena_t *a, uint64_t zxid) noexcept nogil:
     if FZ_DEBUG and zxid % 1024 == 0:
         tree_digest(a, &low, &high)
         FZ_ASSERT(low == a.header.digest_low and high == a.header.digest_high)
+
+
+# Take and put in one, for the most frequent changes: what is old and what is new are hashed side by side.
+
+cdef inline void digest_replace(arena_t *a, const void *old, const void *new, size_t size, uint64_t hash,
+                                uint64_t seed) noexcept nogil:
+    cdef arena_header_t *header = arena_change_header(a)
+    cdef uint64_t contents[2]
+    cdef uint64_t low, high, sum_low = header.digest_low, sum_high = header.digest_high
+    hash_both(<const char *>old, <const char *>new, size, hash ^ seed, contents)
+    spread(contents[0], hash, &low, &high)
+    digest_subtract(&sum_low, &sum_high, low, high)
+    spread(contents[1], hash, &low, &high)
+    digest_add(&sum_low, &sum_high, low, high)
+    header.digest_low, header.digest_high = sum_low, sum_high
+
+
+cdef inline void digest_see_stat(arena_t *a, const znode_t *znode, stat_words_t *words) noexcept nogil:
+    """Before fields of a znode change."""
+    stat_words(znode, (<const acl_t *>arena_own(a, znode.acl)).hash, words)
+
+
+cdef inline void digest_new_stat(arena_t *a, const znode_t *znode, uint64_t hash, const stat_words_t *before) noexcept nogil:
+    """Afterwards."""
+    cdef stat_words_t after
+    digest_see_stat(a, znode, &after)
+    digest_replace(a, before, &after, sizeof(after), hash, STAT_SEED)
+
+
+cdef inline void digest_new_data(arena_t *a, const znode_t *znode, uint64_t hash, const char *data) noexcept nogil:
+    """Before its data, which is one block, is written over with as much."""
+    digest_replace(a, arena_own(a, znode.data), data, znode.data_size, hash, DATA_SEED)

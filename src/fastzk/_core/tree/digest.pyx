@@ -22,11 +22,6 @@ cdef inline bint data_digest(arena_t *a, const znode_t *znode, uint64_t hash, ui
     return True
 
 
-cdef inline void subtract_128(uint64_t *low, uint64_t *high, uint64_t minus_low, uint64_t minus_high) noexcept nogil:
-    high[0] -= minus_high + (low[0] < minus_low)
-    low[0] -= minus_low
-
-
 cdef void digest_put(arena_t *a, const znode_t *znode, uint64_t hash, bint with_data) noexcept nogil:
     cdef arena_header_t *header = arena_change_header(a)
     cdef uint64_t low
@@ -42,9 +37,9 @@ cdef void digest_take(arena_t *a, const znode_t *znode, uint64_t hash, bint with
     cdef uint64_t low
     cdef uint64_t high
     stat_digest(a, znode, hash, &low, &high)
-    subtract_128(&header.digest_low, &header.digest_high, low, high)
+    digest_subtract(&header.digest_low, &header.digest_high, low, high)
     if with_data and data_digest(a, znode, hash, &low, &high):
-        subtract_128(&header.digest_low, &header.digest_high, low, high)
+        digest_subtract(&header.digest_low, &header.digest_high, low, high)
 
 
 cdef void tree_digest(arena_t *a, uint64_t *low, uint64_t *high) noexcept nogil:

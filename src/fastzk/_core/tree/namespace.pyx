@@ -43,8 +43,12 @@ from fastzk._core.codes cimport (
 )
 from fastzk._core.tree.digest cimport (
     digest_check,
+    digest_new_data,
+    digest_new_stat,
     digest_put,
+    digest_see_stat,
     digest_take,
+    stat_words_t,
     tree_digest,
 )
 from fastzk._core.memory.layout cimport (
@@ -220,13 +224,14 @@ cdef bint resize_children(arena_t *a, ref_t parent_ref, uint64_t capacity) noexc
 
 cdef void add_child(arena_t *a, ref_t parent_ref, uint64_t hash, ref_t ref, znode_t *znode, uint64_t zxid) noexcept nogil:
     cdef znode_t *parent = <znode_t *>arena_change(a, parent_ref, ZNODE_HEAD)
-    digest_take(a, parent, hash, False)
+    cdef stat_words_t before
+    digest_see_stat(a, parent, &before)
     change_child(a, parent.children, parent.child_count)[0] = ref
     znode.sibling = parent.child_count
     parent.child_count += 1
     parent.cversion = next_int(parent.cversion)
     parent.pzxid = zxid
-    digest_put(a, parent, hash, False)
+    digest_new_stat(a, parent, hash, &before)
 
 
 cdef void remove_child(arena_t *a, const znode_t *znode, uint64_t zxid) noexcept nogil:
@@ -234,13 +239,14 @@ cdef void remove_child(arena_t *a, const znode_t *znode, uint64_t zxid) noexcept
     cdef znode_t *parent = <znode_t *>arena_change(a, znode.parent, ZNODE_HEAD)
     cdef uint64_t hash = path_hash(parent.path, parent.path_size)
     cdef child_list_t *siblings
+    cdef stat_words_t before
     cdef ref_t moved
-    digest_take(a, parent, hash, False)
+    digest_see_stat(a, parent, &before)
     siblings = <child_list_t *>arena_own(a, parent.children)
     FZ_ASSERT(znode.sibling < parent.child_count and parent.child_count <= siblings.capacity)
     parent.child_count -= 1
     parent.pzxid = zxid
-    digest_put(a, parent, hash, False)
+    digest_new_stat(a, parent, hash, &before)
     if znode.sibling != parent.child_count:
         moved = siblings.child[parent.child_count]
         change_child(a, parent.children, znode.sibling)[0] = moved
@@ -310,6 +316,7 @@ cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
 cdef int tree_set_data(arena_t *a, ref_t ref, uint64_t hash, const char *data, uint32_t data_size, uint64_t zxid,
                        int64_t time_ms) noexcept nogil:
     cdef znode_t *znode
+    cdef stat_words_t before
     cdef ref_t data_ref = 0
     # Data of the same size keeps its block.  Large data does not: readers copy it while writes go on.
     cdef bint keeps_block = 0 < data_size <= ONE_BLOCK_MAX and data_size == (<const znode_t *>arena_own(a, ref)).data_size
@@ -318,17 +325,25 @@ cdef int tree_set_data(arena_t *a, ref_t ref, uint64_t hash, const char *data, u
     if not keeps_block and not data_store(a, data, data_size, &data_ref):
         return ERR_SYSTEM
     znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD)
-    digest_take(a, znode, hash, True)
-    if keeps_block:
-        memcpy(arena_change(a, znode.data, data_size), data, data_size)
-    else:
+    if not keeps_block:
+        digest_take(a, znode, hash, True)
         replace_data(a, znode, data_ref, data_size)
+        note_change(znode, zxid, time_ms)
+        digest_put(a, znode, hash, True)
+    else:
+        digest_new_data(a, znode, hash, data)
+        memcpy(arena_change(a, znode.data, data_size), data, data_size)
+        digest_see_stat(a, znode, &before)
+        note_change(znode, zxid, time_ms)
+        digest_new_stat(a, znode, hash, &before)
+    digest_check(a, zxid)
+    return ERR_OK
+
+
+cdef inline void note_change(znode_t *znode, uint64_t zxid, int64_t time_ms) noexcept nogil:
     znode.version = next_int(znode.version)
     znode.mzxid = zxid
     znode.mtime.ms = time_ms
-    digest_put(a, znode, hash, True)
-    digest_check(a, zxid)
-    return ERR_OK
 
 
 cdef int tree_overwrite_data(arena_t *a, ref_t ref, const char *data, uint32_t data_size) noexcept nogil:
