@@ -111,6 +111,8 @@ class SimulatedFile:
         self._disk = disk
         self._inode = inode
         self._boots = disk.boots
+        self._is_open = True
+        disk.open_count += 1
 
     def size(self) -> int:
         return len(self._inode.now)
@@ -148,7 +150,8 @@ class SimulatedFile:
         self._inode.keep()
 
     def close(self) -> None:
-        pass
+        self._disk.open_count -= self._is_open
+        self._is_open = False
 
     def _operation(self) -> None:
         assert self._boots == self._disk.boots, f"{self.path} was opened before the crash"
@@ -167,6 +170,8 @@ class SimulatedDisk:
         self.boots = 0
         # Operations that change or sync something, since the start.
         self.operations = 0
+        # Files that were opened and not closed.
+        self.open_count = 0
         self._files: dict[str, _Inode] = {}
         self._synced_files: dict[str, _Inode] = {}
         # Since the last sync of their directory, what became of names: made, removed, or, in one step, renamed.
@@ -305,6 +310,10 @@ class SimulatedDisk:
     def spoil(self, path: str) -> None:
         """The medium no longer gives a file back: each read of it is an EIO."""
         self._unreadable.add(path)
+
+    def mend(self, path: str) -> None:
+        """It does again, as when other sectors are written."""
+        self._unreadable.remove(path)
 
     def check_readable(self, path: str) -> None:
         """Raises OSError for a file that was spoilt."""

@@ -6,11 +6,27 @@
 The receiver asks for what stands at its `offset`.  Its file keeps the name .part until every byte has been checked; after a
 crash what is in it is checked chunk by chunk, the rest cut off, and the transfer goes on from there.
 
-Rule: nothing that came over the network is believed: what finish() leaves is as right as a snapshot written here."""
+Rule: nothing that came over the network is believed: what finish() leaves is as right as a snapshot written here.
+Rule: what the disk does not give back is damage, as at a start."""
+
+import errno
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from fastzk import limits
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, header_checksum, read_chunks, read_header
 from fastzk.storage.snapshots import PARTIAL, SnapshotStore
+
+
+@contextmanager
+def _reading(path: str, offset: int) -> Iterator[None]:
+    """A file that is right up to this offset."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        raise SnapshotDamaged(path, offset, "cannot be read from the disk (EIO)") from error
 
 
 class Upload:
@@ -25,8 +41,9 @@ class Upload:
         self.damage: SnapshotDamaged | None = None
         self._file = store.disk.open(store.path(index))
         try:
-            header = store.checked_header(self._file, index)[1]
-        except SnapshotDamaged:
+            with _reading(self._file.path, 0):
+                header = store.checked_header(self._file, index)[1]
+        except (OSError, SnapshotDamaged):
             self._file.close()
             raise
         self.identity = header_checksum(header)
@@ -42,11 +59,17 @@ class Upload:
             return b""
         try:
             while self._checked < end and self.damage is None:
-                place, payload = next(self._chunks, (self.size, b""))
+                with _reading(self._file.path, self._checked):
+                    place, payload = next(self._chunks, (self.size, b""))
                 self._checked = place + len(payload)
         except SnapshotDamaged as damage:
             self.damage = damage
-        return self._file.read(offset, max(0, min(end, self._checked) - offset))
+        try:
+            with _reading(self._file.path, offset):
+                return self._file.read(offset, max(0, min(end, self._checked) - offset))
+        except SnapshotDamaged as damage:
+            self.damage = self.damage or damage
+            return b""
 
     def close(self) -> None:
         self._file.close()
@@ -70,6 +93,14 @@ class Download:
         self._file = store.disk.open(self._path, create=not is_there)
         self._unsynced = 0
         # How much of the file is there: what stands at this place is asked for next.
+        self.offset = 0
+        try:
+            self._keep_what_is_right()
+        except OSError:
+            self.close()
+            raise
+
+    def _keep_what_is_right(self) -> None:
         self.offset = self._file.size()
         if self.offset:
             try:
@@ -119,11 +150,12 @@ class Download:
 
     def _check(self) -> SnapshotMeta:
         """Checks the file as far as it goes.  Raises SnapshotDamaged, whose offset is where its right part ends."""
-        meta, header = read_header(self._file)
-        if meta.index != self.index or header_checksum(header) != self.identity:
-            raise SnapshotDamaged(self._path, 0, "it is another snapshot than the one to be fetched")
-        for _ in read_chunks(self._file, header):
-            pass
+        with _reading(self._path, 0):
+            meta, header = read_header(self._file)
+            if meta.index != self.index or header_checksum(header) != self.identity:
+                raise SnapshotDamaged(self._path, 0, "it is another snapshot than the one to be fetched")
+            for _ in read_chunks(self._file, header):
+                pass
         if self._file.size() != self.size:
             raise SnapshotDamaged(self._path, 0, f"it is whole with {self._file.size()} bytes, not {self.size} as was said")
         return meta

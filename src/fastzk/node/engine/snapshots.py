@@ -383,7 +383,7 @@ class Fetching:
             self._is_at_work = False
             if isinstance(error, OSError):
                 logger.warning("the snapshot cannot be stored: %s; it is fetched when the leader offers it again", error)
-                self._download = None
+                self.close()
             elif isinstance(error, SnapshotDamaged):
                 logger.warning("%s: it came damaged, and is fetched again from there", error)
                 if self._download is not None:
