@@ -468,4 +468,12 @@ ANIMALS = (
         "written_over",
         LONG_EVENTS,
     ),
+    Animal(
+        61,
+        "watches before changes are told",
+        "a worker that has gone without changes arms its first watch as it asks for them, and not when they begin",
+        "fastzk/node/worker/watch_requests.pyx",
+        "CHANGES_ASKED\n            self.say_of_changes(OPCODE_ADD_WATCH)\n",
+        "CHANGES_TOLD\n            self.say_of_changes(OPCODE_ADD_WATCH)\n            return True\n",
+    ),
 )

@@ -295,9 +295,10 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
     if drawn.hurried:
         # Clients write again so soon that blocks wait for them, between faults that are over in a moment.
-        drawn.network.delay_us, drawn.sync_us, drawn.outage_us = 100, 500, 50_000
+        drawn.network.delay_us, drawn.sync_us, drawn.outage_us, drawn.peer_limits = 100, 500, 50_000, Limits()
         drawn.client_pause_us, drawn.client_delay_us, drawn.client_window, drawn.reads, drawn.readers = 1_500, 50, 1, 0.1, 0
-        drawn.crash = drawn.leave = drawn.partition = drawn.worker_death = 0.6
+        drawn.voters, drawn.crash, drawn.leave, drawn.partition, drawn.worker_death = 3, 2.0, 2.0, 0.6, 0.6
+        drawn.client_silence = 0.0
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0

@@ -55,6 +55,7 @@ class SimWorker:
         self._credentials = Credentials(config.super_digest, {}, self._random.randbytes)
         self.server.is_serving = False
         self.server.add_entropy(self._random.randbytes(ENTROPY_BYTES))
+        self.server.sweep_at(host.now_ms())  # so it begins without changes, when clients come with the watches they had
         self.connections: dict[int, Connection] = {}
         self.is_over = False
         # From the engine: (status, round) or (items, zxid).
