@@ -13,7 +13,6 @@ Rules:
 A loss is what may take back a promise: entries that were acknowledged, the epoch, the vote.  A torn tail, a damaged snapshot with
 an older one and all of the log behind it, and a damaged segment that a right snapshot covers are none."""
 
-import errno
 from dataclasses import dataclass, field
 
 from fastzk._core.apply.blocks import block_checksum
@@ -25,7 +24,7 @@ from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
 from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, segment_names
-from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta
+from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VoteDamaged, VoteFile
@@ -363,12 +362,8 @@ class _Recovery:
 
 def _verified(store: SnapshotStore, index: int) -> SnapshotMeta:
     """What a snapshot says that is right to its last byte.  Raises SnapshotDamaged."""
-    try:
+    with reading(store.path(index), 0):
         return store.verify(index)
-    except OSError as error:
-        if error.errno != errno.EIO:
-            raise
-        raise SnapshotDamaged(store.path(index), 0, "cannot be read from the disk (EIO)") from error
 
 
 def _holds(log: SegmentLog, end: End) -> bool:

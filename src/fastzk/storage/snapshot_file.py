@@ -7,8 +7,10 @@ Rule: nothing but the state at the index stands in it, no clock and no node, so 
 What is in a chunk, _core/snapshot/write.pyx and _core/snapshot/load.pyx know.  docs/internals/snapshot-format.md is the
 contract."""
 
+import errno
 import struct
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from xxhash import xxh3_64, xxh3_64_intdigest
@@ -46,6 +48,17 @@ class SnapshotDamaged(Exception):  # noqa: N818
         self.file = file
         self.offset = offset
         self.reason = reason
+
+
+@contextmanager
+def reading(path: str, offset: int) -> Iterator[None]:
+    """Of a file that is right up to this offset: what the disk does not give back raises SnapshotDamaged."""
+    try:
+        yield
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        raise SnapshotDamaged(path, offset, "cannot be read from the disk (EIO)") from error
 
 
 @dataclass(frozen=True, slots=True)

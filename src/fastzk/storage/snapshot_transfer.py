@@ -9,24 +9,9 @@ crash what is in it is checked chunk by chunk, the rest cut off, and the transfe
 Rule: nothing that came over the network is believed: what finish() leaves is as right as a snapshot written here.
 Rule: what the disk does not give back is damage, as at a start."""
 
-import errno
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 from fastzk import limits
-from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, header_checksum, read_chunks, read_header
+from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, header_checksum, read_chunks, read_header, reading
 from fastzk.storage.snapshots import PARTIAL, SnapshotStore
-
-
-@contextmanager
-def _reading(path: str, offset: int) -> Iterator[None]:
-    """A file that is right up to this offset."""
-    try:
-        yield
-    except OSError as error:
-        if error.errno != errno.EIO:
-            raise
-        raise SnapshotDamaged(path, offset, "cannot be read from the disk (EIO)") from error
 
 
 class Upload:
@@ -41,7 +26,7 @@ class Upload:
         self.damage: SnapshotDamaged | None = None
         self._file = store.disk.open(store.path(index))
         try:
-            with _reading(self._file.path, 0):
+            with reading(self._file.path, 0):
                 header = store.checked_header(self._file, index)[1]
         except (OSError, SnapshotDamaged):
             self._file.close()
@@ -59,13 +44,13 @@ class Upload:
             return b""
         try:
             while self._checked < end and self.damage is None:
-                with _reading(self._file.path, self._checked):
+                with reading(self._file.path, self._checked):
                     place, payload = next(self._chunks, (self.size, b""))
                 self._checked = place + len(payload)
         except SnapshotDamaged as damage:
             self.damage = damage
         try:
-            with _reading(self._file.path, offset):
+            with reading(self._file.path, offset):
                 return self._file.read(offset, max(0, min(end, self._checked) - offset))
         except SnapshotDamaged as damage:
             self.damage = self.damage or damage
@@ -150,7 +135,7 @@ class Download:
 
     def _check(self) -> SnapshotMeta:
         """Checks the file as far as it goes.  Raises SnapshotDamaged, whose offset is where its right part ends."""
-        with _reading(self._path, 0):
+        with reading(self._path, 0):
             meta, header = read_header(self._file)
             if meta.index != self.index or header_checksum(header) != self.identity:
                 raise SnapshotDamaged(self._path, 0, "it is another snapshot than the one to be fetched")
