@@ -105,6 +105,8 @@ def test_ephemerals_of_an_expired_session_are_in_it_though_nobody_has_watched_fo
             client.connect(timeout_ms=3000)
             client.call(Create("/e", b"", [make_acl("world", "anyone", all=True)], 1)).value(OpCode.CREATE)
         wait_for(lambda: "ephemeralZNode" in path.read_text(), SERVE_S_MAX, "the line of the deletion")
+    deleted = re.findall(r"operation=ephemeralZNodeDeletionOnSessionCloseOrExpire\tznode=(\S+)\tresult=success", path.read_text())
+    assert deleted == ["/e"]
 
 
 def test_a_file_that_cannot_be_written_keeps_the_node_from_starting(disk: Path, tmp_path: Path) -> None:
