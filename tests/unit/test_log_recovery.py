@@ -152,6 +152,20 @@ def test_a_hole_in_a_synced_batch_is_damage() -> None:
         SegmentLog.open(disk, DIRECTORY)
 
 
+@pytest.mark.parametrize("is_open", [False, True])
+def test_what_an_open_log_cannot_read_back_is_damage(is_open: bool) -> None:
+    """So a leader that meets it for a follower begins anew and mends itself, and does not end."""
+    disk, ranges = make_log([3] * 8, segment_bytes_max=2500)
+    log = SegmentLog.open(disk, DIRECTORY)
+    if is_open:
+        log.read(1, 1)
+    disk.spoil(log.path(1))
+    for look in (lambda: log.read(1, 1), lambda: log.header(1), lambda: log.end_at(ranges[0].last_index)):
+        with pytest.raises(LogDamaged, match="EIO") as found:
+            look()
+        assert found.value.file == log.path(1)
+
+
 def test_a_missing_segment_is_damage() -> None:
     for place in (1, 2):
         disk, _ = make_log([3] * 8, segment_bytes_max=2500)

@@ -30,6 +30,7 @@ from fastzk.storage.segments import (
     Scan,
     open_segment,
     pack_mark,
+    read_back,
     scan,
     segment_name,
     unpack_header,
@@ -155,7 +156,7 @@ class SegmentLog:
     def read(self, first_index: int, bytes_max: int) -> list[Range]:
         """Ranges from the one that holds first_index on: as many as bytes_max allows, at least one if there is one.
 
-        Raises ValueError for an index before the first, LogDamaged for a block that changed since it was checked."""
+        Raises ValueError for an index before the first, LogDamaged for a block that changed or cannot be read."""
         if first_index < self.first_index:
             raise ValueError(f"index {first_index} is before the first of the log, {self.first_index}")
         found: list[Range] = []
@@ -172,7 +173,7 @@ class SegmentLog:
                 size += self.blocks.size[stop]
                 stop += 1
             end = self.blocks.offset[stop - 1] + self.blocks.size[stop - 1]
-            piece = memoryview(self._open(self.blocks.segment[place]).read_written(begin, end - begin)[0]).toreadonly()
+            piece = self._read(self.blocks.segment[place], begin, end - begin)
             found += [self._range(at, piece, begin) for at in range(place, stop)]
             place = stop
         return found
@@ -195,7 +196,7 @@ class SegmentLog:
 
     def header(self, segment: int) -> End:
         """What a segment goes on from.  Raises LogDamaged."""
-        end = unpack_header(self._open(segment).read(0, HEADER_SIZE))
+        end = unpack_header(bytes(self._read(segment, 0, HEADER_SIZE)))
         if end is None:
             raise LogDamaged(self.path(segment), 0, "the header changed since it was written")
         return end
@@ -210,7 +211,7 @@ class SegmentLog:
             return 0, self.start.copy(), self.segments[0] if self.segments else 0, HEADER_SIZE
         place = self.blocks.find(index)
         segment, offset, size = self.blocks.segment[place], self.blocks.offset[place], self.blocks.size[place]
-        block = self._check(place, self._open(segment).read(offset, size))
+        block = self._check(place, self._read(segment, offset, size))
         assert block.last_index == index, f"index {index} does not end a block: {block}"
         return place + 1, End.after(block), segment, offset + size
 
@@ -233,6 +234,9 @@ class SegmentLog:
     def _damaged(self, place: int, reason: str) -> LogDamaged:
         file = self._open(self.blocks.segment[place])
         return LogDamaged(file.path, file.place(self.blocks.offset[place]), reason)
+
+    def _read(self, segment: int, offset: int, size: int) -> memoryview:
+        return memoryview(read_back(self._open(segment), offset, size)[0]).toreadonly()
 
     def _open(self, segment: int) -> SegmentFile:
         path = self.path(segment)

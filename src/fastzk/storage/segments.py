@@ -132,11 +132,21 @@ def unpack_header(data: bytes) -> End | None:
     return End(first_index - 1, zxid, time_ms, previous)
 
 
+def read_back(file: SegmentFile, offset: int, size: int) -> tuple[bytes | bytearray, int]:
+    """SegmentFile.read_written().  Raises LogDamaged for what the medium does not give back."""
+    try:
+        return file.read_written(offset, size)
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        raise LogDamaged(file.path, file.place(offset), "cannot be read from the disk (EIO)") from error
+
+
 def open_segment(disk: Disk, path: str) -> SegmentFile:
-    """A segment's file, to be read and written as its header says."""
+    """A segment's file, to be read and written as its header says.  Raises LogDamaged when that cannot be read."""
     file = SegmentFile(disk.open(path))
     try:
-        _take_stamps(file, file.read(0, HEADER_SIZE))
+        _take_stamps(file, bytes(read_back(file, 0, HEADER_SIZE)[0]))
     except BaseException:
         file.close()
         raise
@@ -290,21 +300,12 @@ class _SegmentScan:
         at = offset - self.chunk_offset
         if at < 0 or at + size > len(self.chunk):
             self.chunk.release()  # first, so that the next one gets its memory
-            data, self.written_to = self.read_written(offset, max(size, READ_BYTES))
+            data, self.written_to = read_back(self.file, offset, max(size, READ_BYTES))
             self.chunk, self.chunk_offset, at = memoryview(data), offset, 0
         return self.chunk[at : at + size]
 
     def read(self, offset: int, size: int) -> bytes:
-        return bytes(self.read_written(offset, size)[0])
-
-    def read_written(self, offset: int, size: int) -> tuple[bytes | bytearray, int]:
-        """Raises LogDamaged for what the medium does not give back."""
-        try:
-            return self.file.read_written(offset, size)
-        except OSError as error:
-            if error.errno != errno.EIO:
-                raise
-            raise self.damaged(offset, "cannot be read from the disk (EIO)") from error
+        return bytes(read_back(self.file, offset, size)[0])
 
     def damaged(self, offset: int, reason: str) -> LogDamaged:
         return LogDamaged(self.file.path, self.file.place(offset), reason)
