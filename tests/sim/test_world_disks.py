@@ -9,7 +9,7 @@ from random import Random
 import pytest
 from calm import Calm, applied_index, is_serving
 
-import fastzk.node.engine.snapshots
+import fastzk.node.engine.fetching
 from fastzk._core.apply.blocks import block_checksum, make_entry, seal
 from fastzk.limits import STALE_MS_MAX
 from fastzk.node.engine.slow_disk import STUCK_MS
@@ -147,7 +147,7 @@ def test_a_follower_that_falls_behind_serves_nobody_until_it_has_caught_up() -> 
 
 def test_a_snapshot_is_fetched_to_its_end_while_newer_ones_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:
     """A node that began anew with each newer one once never got level."""
-    monkeypatch.setattr(fastzk.node.engine.snapshots, "PIECE_BYTES_MAX", 8)  # of some 2 KB: as many pieces as a large one has
+    monkeypatch.setattr(fastzk.node.engine.fetching, "PIECE_BYTES_MAX", 8)  # of some 2 KB: as many pieces as a large one has
 
     def scale(draw: Draw) -> None:
         draw.pace = SnapshotPace(entries=60, kept=3)

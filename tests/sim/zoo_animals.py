@@ -384,7 +384,7 @@ ANIMALS = (
         51,
         "lets what is fetched be overtaken",
         "a snapshot goes as soon as there are newer ones, though a node is fetching it",
-        "fastzk/node/engine/snapshots.py",
+        "fastzk/node/engine/sharing.py",
         "        return sorted({fetch.index for fetch in self._fetches.values()})\n",
         "        return []\n",
         "overtaking",

@@ -1,54 +1,93 @@
-"""Goal: a snapshot gets to a follower though its disk or its leader's fails meanwhile; nobody ends of it or leaves a file open.
+"""Goal: a snapshot gets to a follower though its disk or its leader's fails meanwhile; nobody ends of it or leaves a file open, and
+it costs the leader's turns no read of the disk.
 
 Method: the two sides of a transfer over simulated disks, moved by hand, one offer after the other."""
 
 import errno
-from collections import deque
+import threading
+from collections import Counter, deque
 
 import pytest
 
+from fastzk import limits
 from fastzk._core.tree.namespace import format_tree
 from fastzk.node.engine.disk_tasks import DiskTasks
-from fastzk.node.engine.snapshots import BEGIN_MS, Fetching, Sharing
+from fastzk.node.engine.fetching import Fetching
+from fastzk.node.engine.sharing import BEGIN_MS, RETRY_MS, Sharing
+from fastzk.storage import snapshot_transfer
 from fastzk.storage.disk_thread import DiskThread
 from fastzk.storage.snapshots import PARTIAL, SnapshotStore
-from fastzk.wire.maintenance_messages import Ask, CareMessage, Offer
+from fastzk.wire.maintenance_messages import Ask, CareMessage, Offer, Piece
 from support import _tree as tree
-from support.disk import SimulatedDisk
+from support.disk import SimulatedDisk, SimulatedFile
 from support.snapshots import new_arena, write
 
-LEADER, FOLLOWER, EPOCH = 1, 2, 1
+LEADER, FOLLOWER, OTHER, EPOCH = 1, 2, 3, 1
 OLDER, NEWER = 1, 2
 MESSAGES_MAX = 20  # behind one offer
 OPERATIONS = 5  # of the follower's disk in a transfer of one piece
+ZNODES, CHUNK_BYTES = 100, 500
+OPEN = b"\0\0\0\1\0\0\0\x1f\0\0\0\5world\0\0\0\6anyone"
+
+
+class Source(SimulatedDisk):
+    """The leader's disk: counts the bytes that each thread reads, and may refuse to open a file."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.read_by: Counter[threading.Thread] = Counter()
+        self.refusals: dict[str, int] = {}
+
+    def open(self, path: str, *, create: bool = False) -> SimulatedFile:
+        if path in self.refusals:
+            raise OSError(self.refusals[path], "simulated", path)
+        file = super().open(path, create=create)
+        read = file.read
+
+        def counted(offset: int, size: int) -> bytes:
+            data = read(offset, size)
+            self.read_by[threading.current_thread()] += len(data)
+            return data
+
+        file.read = counted
+        return file
 
 
 class Two:
     """A leader with two snapshots, and a follower with none."""
 
     def __init__(self) -> None:
-        self.source, self.disk = SimulatedDisk(), SimulatedDisk()
+        self.source, self.disk = Source(), SimulatedDisk()
         self.offered, self.store = SnapshotStore(self.source, "/data/snapshots"), SnapshotStore(self.disk, "/data/snapshots")
         arena = new_arena()
         format_tree(arena)
+        for number in range(ZNODES):
+            assert tree.create(arena, b"/%d" % number, bytes(200), OPEN, 0, 0, 1, 1)[0] == 0
         for index in (OLDER, NEWER):
             tree.write_begin(arena)
             tree.write_end(arena, index, index, index)
-            write(self.offered, arena)
+            write(self.offered, arena, CHUNK_BYTES)
         self.on_way: deque[CareMessage] = deque()
         self.thread = DiskThread()
         self.tasks = DiskTasks(self.thread)
-        self.sharing, self.fetching = Sharing(self.offered, self.send), Fetching(self.store, self.send, self.tasks)
+        self.sharing = Sharing(self.offered, self.send, self.tasks)
+        self.fetching = Fetching(self.store, self.send, self.tasks)
         self.now_ms = 0
 
     def send(self, node_id: int, message: CareMessage) -> bool:
         self.on_way.append(message)
         return True
 
-    def offer(self, messages: int = MESSAGES_MAX) -> bool:
+    def wait_for_disks(self) -> None:
+        while self.tasks.is_busy:
+            self.thread.close()
+            self.tasks.take_done()
+
+    def offer(self, messages: int = MESSAGES_MAX, after_ms: int = BEGIN_MS) -> bool:
         """The leader offers one, and so many messages go to and fro; gives whether one has arrived."""
-        self.now_ms += BEGIN_MS
+        self.now_ms += after_ms
         self.sharing.tick(self.now_ms, [FOLLOWER])
+        self.wait_for_disks()
         return self.go_on(messages)
 
     def go_on(self, messages: int = MESSAGES_MAX) -> bool:
@@ -60,10 +99,14 @@ class Two:
                 self.sharing.on_message(FOLLOWER, message)
             else:
                 self.fetching.on_message(LEADER, message, self.now_ms)
-            while self.tasks.is_busy:
-                self.thread.close()
-                self.tasks.take_done()
+            self.wait_for_disks()
         return self.fetching.has_arrived
+
+    def content(self, index: int) -> bytes:
+        return self.source.content(self.offered.path(index))
+
+    def piece(self, index: int, offset: int) -> Piece:
+        return Piece(index, offset, self.content(index)[offset : offset + CHUNK_BYTES])
 
 
 @pytest.mark.parametrize("code", [errno.ENOSPC, errno.EIO])
@@ -101,4 +144,65 @@ def test_a_leader_that_cannot_read_its_newest_snapshot_offers_the_one_before(is_
     assert two.offer()
     assert two.store.list() == [OLDER]
     two.sharing.close()
+    two.wait_for_disks()
+    assert two.source.open_count == 0
+
+
+@pytest.mark.parametrize("code", [errno.EACCES, errno.EMFILE, errno.EIO])
+def test_a_leader_that_cannot_open_its_newest_snapshot_offers_the_one_before(code: int, caplog: pytest.LogCaptureFixture) -> None:
+    two = Two()
+    two.source.refusals[two.offered.path(NEWER)] = code
+    assert not two.offer()
+    assert two.offered.path(NEWER) in caplog.text
+    assert two.offer()
+    assert two.store.list() == [OLDER]
+
+
+def test_a_snapshot_that_could_not_be_opened_is_tried_again() -> None:
+    two = Two()
+    two.source.refusals = dict.fromkeys(map(two.offered.path, (OLDER, NEWER)), errno.EMFILE)
+    assert not any(two.offer() for _ in range(4))
+    two.source.refusals.clear()
+    assert two.offer(after_ms=RETRY_MS)
+    assert two.store.list() == [NEWER]
+
+
+def test_the_leader_s_turns_read_nothing() -> None:
+    two = Two()
+    assert two.offer()
+    assert two.source.read_by.total() > len(two.content(NEWER))
+    assert threading.current_thread() not in two.source.read_by
+
+
+def test_two_that_fetch_different_snapshots_cost_no_more_than_each_alone() -> None:
+    """Each piece once had its file checked from the beginning."""
+    two = Two()
+    size = len(two.content(NEWER))
+    for offset in range(0, size, CHUNK_BYTES):
+        for sender, index in ((FOLLOWER, OLDER), (OTHER, NEWER)):
+            two.sharing.on_message(sender, Ask(index, offset, CHUNK_BYTES))
+            two.wait_for_disks()
+            assert two.on_way.pop() == two.piece(index, offset)
+    assert two.source.read_by.total() < 2 * 2.1 * size  # checked once, and read once
+
+
+def test_who_goes_on_far_into_a_snapshot_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    """All before that place is checked first; and he is answered once, however often he asks meanwhile."""
+    monkeypatch.setattr(snapshot_transfer, "CHECKED_BYTES", 4 * CHUNK_BYTES)
+    two = Two()
+    far = len(two.content(NEWER)) - CHUNK_BYTES
+    for sender, offset in ((FOLLOWER, far), (OTHER, 0), (FOLLOWER, far)):
+        two.sharing.on_message(sender, Ask(NEWER, offset, CHUNK_BYTES))
+    two.wait_for_disks()
+    assert list(two.on_way) == [two.piece(NEWER, 0), two.piece(NEWER, far)]
+
+
+def test_a_leader_lets_go_of_a_snapshot_that_nobody_fetches_any_more() -> None:
+    """An open file keeps its room on the disk, though it is removed."""
+    two = Two()
+    assert two.offer()
+    assert two.sharing.fetched() == [NEWER]
+    two.sharing.tick(two.now_ms + limits.FETCH_IDLE_MS_MAX + 1, [])
+    two.wait_for_disks()
+    assert two.sharing.fetched() == []
     assert two.source.open_count == 0

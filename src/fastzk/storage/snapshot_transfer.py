@@ -1,6 +1,6 @@
 """A snapshot on its way from one node to another: the pieces that are sent, and the file that grows of them.
 
-    Upload(store, index)                            size, identity, read(offset, size), damage
+    Upload(store, index)                            size, identity, check_towards(offset), read(offset, size), damage
     Download(store, index, size, identity)          offset, write(offset, data), finish()
 
 The receiver asks for what stands at its `offset`.  Its file keeps the name .part until every byte has been checked; after a
@@ -12,6 +12,8 @@ Rule: what the disk does not give back is damage, as at a start."""
 from fastzk import limits
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, header_checksum, read_chunks, read_header, reading
 from fastzk.storage.snapshots import PARTIAL, SnapshotStore
+
+CHECKED_BYTES = 8 << 20  # at a time, on the way to where a receiver goes on
 
 
 class Upload:
@@ -37,18 +39,17 @@ class Upload:
         # Where the part of the file ends that has been checked.
         self._checked = len(header)
 
+    def check_towards(self, offset: int) -> bool:
+        """Checks some more of what stands before an offset; gives whether read() there would check no more than it reads."""
+        self._check(min(offset, self._checked + CHECKED_BYTES))
+        return self._checked >= min(offset, self.size) or self.damage is not None
+
     def read(self, offset: int, size: int) -> bytes:
         """Up to `size` bytes, at most SNAPSHOT_PIECE_BYTES of them; fewer at the end, and before damage."""
         end = min(offset + min(size, limits.SNAPSHOT_PIECE_BYTES), self.size)
         if offset < 0 or size < 0:
             return b""
-        try:
-            while self._checked < end and self.damage is None:
-                with reading(self._file.path, self._checked):
-                    place, payload = next(self._chunks, (self.size, b""))
-                self._checked = place + len(payload)
-        except SnapshotDamaged as damage:
-            self.damage = damage
+        self._check(end)
         try:
             with reading(self._file.path, offset):
                 return self._file.read(offset, max(0, min(end, self._checked) - offset))
@@ -58,6 +59,15 @@ class Upload:
 
     def close(self) -> None:
         self._file.close()
+
+    def _check(self, end: int) -> None:
+        try:
+            while self._checked < min(end, self.size) and self.damage is None:
+                with reading(self._file.path, self._checked):
+                    place, payload = next(self._chunks, (self.size, b""))
+                self._checked = place + len(payload)
+        except SnapshotDamaged as damage:
+            self.damage = damage
 
 
 class Download:

@@ -23,7 +23,7 @@ from fastzk import limits
 from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.reads import answer
 from fastzk.config import Address
-from fastzk.node.engine import snapshots
+from fastzk.node.engine import fetching
 from fastzk.raft.membership import Membership
 from fastzk.raft.messages import AppendReply, Range, Synced
 from fastzk.state.log_clock import STEADY_MS
@@ -137,8 +137,8 @@ class Simulation:
 
     def run(self) -> str:
         """Both phases; the digest of the trace.  Raises SimulationFailed."""
-        usual = snapshots.PIECE_BYTES_MAX  # type: ignore[attr-defined]
-        snapshots.PIECE_BYTES_MAX = self.draw.piece_bytes  # type: ignore[attr-defined]
+        usual = fetching.PIECE_BYTES_MAX  # type: ignore[attr-defined]
+        fetching.PIECE_BYTES_MAX = self.draw.piece_bytes  # type: ignore[attr-defined]
         try:
             self.trace.line(f"world {self.draw}")
             for host in self.hosts.values():
@@ -155,7 +155,7 @@ class Simulation:
             replay = f"python tools/sim.py --seed {self.seed} --events {self._events_max} --trace"
             raise SimulationFailed(f"seed {self.seed}: {type(error).__name__}: {error}\n{tail}\nreplay: {replay}") from error
         finally:
-            snapshots.PIECE_BYTES_MAX = usual  # type: ignore[attr-defined]
+            fetching.PIECE_BYTES_MAX = usual  # type: ignore[attr-defined]
         self.trace.line(f"end after {self.events} events, {self.judge.last_index} entries")
         return self.trace.digest()
 

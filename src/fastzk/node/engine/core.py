@@ -29,10 +29,10 @@ from fastzk.config import NodeConfig
 from fastzk.defs import OpCode
 from fastzk.node.admin.zk_config_text import client_address
 from fastzk.node.engine.agreed_room import AgreedRoom
-from fastzk.node.engine.agreed_settings import AgreedSettings
 from fastzk.node.engine.commit_notices import CommitNotices
 from fastzk.node.engine.disk_tasks import DiskTasks, SoundnessBeside
 from fastzk.node.engine.divergence import Diverged, Trees
+from fastzk.node.engine.fetching import Fetching
 from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.leader_duties import LeaderDuties
 from fastzk.node.engine.log_format import LogFormat
@@ -44,10 +44,11 @@ from fastzk.node.engine.ports import World
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
 from fastzk.node.engine.session_clock import SessionClock
+from fastzk.node.engine.sharing import Sharing
 from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.slow_disk import SlowDisk
-from fastzk.node.engine.snapshots import Fetching, Sharing, Snapshots
-from fastzk.node.engine.startup import file_bytes, loaded, peer_of, recovered, rejoining_of
+from fastzk.node.engine.snapshots import Snapshots
+from fastzk.node.engine.startup import agreed_settings_of, loaded, members_file, peer_of, recovered, rejoining_of, writer_of
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.node.process.restart import StartAnew
@@ -55,10 +56,7 @@ from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, Sync
 from fastzk.raft.ready import Ready
 from fastzk.state.founding import SoundState
 from fastzk.state.known_directories import UNHEARD
-from fastzk.storage.checked import CheckedText
-from fastzk.storage.data_directory import MEMBERS_NAME, first_rules
 from fastzk.storage.disk_thread import Task
-from fastzk.storage.log import LogWriter
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.wire.clock_messages import Clock
 from fastzk.wire.ensemble import Committed, EnsembleMessage, Forward, Present, Resend, Touch, make_forward
@@ -74,8 +72,7 @@ class NodeCore:
         self._config = config
         self._world = world
         self._nodes, self._workers, self._tells = world.nodes, world.workers, world.tells
-        directory = str(config.data_dir)
-        store = SnapshotStore(world.disk, f"{directory}/snapshots")
+        store = SnapshotStore(world.disk, f"{config.data_dir}/snapshots")
         found = recovered(config, world, store)
         self.log = found.log
         self.notes = found.notes  # what was found and done at the start, a line each, for people
@@ -85,18 +82,16 @@ class NodeCore:
         self._held: Ready | None = None
         self._vote = found.vote_file
         self.history = LogHistory(found.history, found.history_file, self.files, world.nodes)
-        self.writer = LogWriter(
-            self.log, world.make_appender(self.log), world.nodes.acks, segment_bytes_max=file_bytes(world, directory)
-        )
+        self.writer = writer_of(config, world, self.log)
         self._log_format = LogFormat(config, world, self.writer, self.files)
         self.machine, base = loaded(config, world, arena, store, found.snapshot)
         self._logged_members = LoggedMembers(base, self.log)
-        self._members_file = CheckedText(world.disk, directory, MEMBERS_NAME, config.node_id, world.uid)
+        self._members_file = members_file(config, world)
         self.peer = peer_of(config, world, found, base, self.machine.applied_index)
         self._log_matching = LogMatching(self.peer, self.writer)
         self.rejoining = rejoining_of(config, world, found, base, SoundnessBeside(found.soundness_file, self._vouch))
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)
-        self._sharing = Sharing(store, world.nodes.send)
+        self._sharing = Sharing(store, world.nodes.send, self.files)
         self._fetching = Fetching(store, world.nodes.send, self.files)
         self._slow_disk = SlowDisk(self.peer)
         self._trees = Trees(config, world, self.machine, self.snapshots, self.files)
@@ -112,8 +107,7 @@ class NodeCore:
         self._floor_index = self._told_index = 0  # floor: what the vote file says is committed and on our disk
         self.is_left_over = False  # committed ranges wait to be applied: the next turn is to begin at once
         self._now_ms, self._wall_ms = now_ms, 0
-        rules = first_rules(world.disk, directory, config.node_id, world.uid)
-        self._agreed_settings = AgreedSettings(config.node_id, self.machine, self.writer.queued_time_ms, world.nodes, rules)
+        self._agreed_settings = agreed_settings_of(config, world, self.machine, self.writer)
         self._clock = self._agreed_settings.clock
         self.proposing = Proposing(self.peer, self.writer, self._clock, world.tells, world.pending_bytes_max, now_ms)
         self._pending = self.proposing.pending

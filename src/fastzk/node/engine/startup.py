@@ -8,13 +8,17 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import format_tree
 from fastzk.config import NodeConfig
+from fastzk.node.engine.agreed_settings import AgreedSettings
 from fastzk.node.engine.disk_tasks import SoundnessBeside
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.peer import Peer
 from fastzk.state.members import Members
+from fastzk.storage.checked import CheckedText
 from fastzk.storage.damaged_files import DamagedFiles
+from fastzk.storage.data_directory import MEMBERS_NAME, first_rules
+from fastzk.storage.log import LogWriter, SegmentLog
 from fastzk.storage.recovery import Recovered, recover
 from fastzk.storage.snapshot_file import SnapshotDamaged
 from fastzk.storage.snapshots import SnapshotStore
@@ -74,6 +78,19 @@ def rejoining_of(config: NodeConfig, world: World, found: Recovered, base: Membe
     return Rejoining(config.node_id, world.uid, base.membership.voters, file, found.soundness, kept_index)
 
 
-def file_bytes(world: World, directory: str) -> int:
-    """How long a file of the log may be: behind a snapshot whole ones go, and a small disk can spare little."""
-    return min(limits.SEGMENT_BYTES_MAX, world.pace.log_bytes, world.disk.room(directory)[1] // (4 * limits.DISK_RESERVE_PARTS))
+def writer_of(config: NodeConfig, world: World, log: SegmentLog) -> LogWriter:
+    """The log's.  Its files are short on a small disk, which can spare little: behind a snapshot only whole ones go."""
+    share = world.disk.room(str(config.data_dir))[1] // (4 * limits.DISK_RESERVE_PARTS)
+    file_bytes = min(limits.SEGMENT_BYTES_MAX, world.pace.log_bytes, share)
+    return LogWriter(log, world.make_appender(log), world.nodes.acks, segment_bytes_max=file_bytes)
+
+
+def members_file(config: NodeConfig, world: World) -> CheckedText:
+    """DATA/members."""
+    return CheckedText(world.disk, str(config.data_dir), MEMBERS_NAME, config.node_id, world.uid)
+
+
+def agreed_settings_of(config: NodeConfig, world: World, machine: Machine, writer: LogWriter) -> AgreedSettings:
+    """The log's clock and rules, as its disk has left them."""
+    rules = first_rules(world.disk, str(config.data_dir), config.node_id, world.uid)
+    return AgreedSettings(config.node_id, machine, writer.queued_time_ms, world.nodes, rules)

@@ -1,0 +1,182 @@
+"""A leader's side of snapshots' transfers: an offer to who is too far behind for the log, and pieces for who asks (fetching.py).
+
+Rule: what is fetched is fetched to its end, however many newer ones there are by then: else a node that fetches slower than
+snapshots are taken would never get level.  So the leader keeps it, and the log behind it, as long as the fetch moves.
+Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
+Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py), for one node after the other.
+Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from fastzk import limits
+from fastzk.node.engine.disk_tasks import DiskTasks
+from fastzk.storage.snapshot_file import SnapshotDamaged
+from fastzk.storage.snapshot_transfer import Upload
+from fastzk.storage.snapshots import SnapshotStore
+from fastzk.wire.maintenance_messages import Ask, CareMessage, Offer, Piece
+
+OFFER_MS = 1000
+# A node that has got all of a snapshot begins with it, and then asks for the log: so long it is offered no other.
+BEGIN_MS = 5000
+# A snapshot that the system has refused to open or to read is not offered for so long.
+RETRY_MS = 30_000
+SHARE_BYTES = 8 << 20
+
+logger = logging.getLogger("fastzk.snapshots")
+
+
+@dataclass(slots=True)
+class _Fetch:
+    """What one node fetches from here: how far it has come, and when it moved last."""
+
+    index: int
+    begin_ms: int
+    offset: int = -1
+    moved_ms: int = 0
+    is_whole: bool = False  # all of it was sent
+
+
+class Sharing:
+    """One node's; it has something to do while that leads."""
+
+    def __init__(self, store: SnapshotStore, send: Callable[[int, CareMessage], bool], files: DiskTasks) -> None:
+        self._store = store
+        self._send = send
+        self._files = files
+        # What each node is to get, in the order of their turns: the offer of the snapshot of an index, or a piece.
+        self._due: dict[int, int | Ask] = {}
+        self._offered_ms: dict[int, int] = {}
+        self._fetches: dict[int, _Fetch] = {}
+        # Until when a snapshot is not offered: for ever, if it is damaged.
+        self._withheld_ms: dict[int, float] = {}
+        self._now_ms = 0
+        # Bytes that were sent since the last tick.
+        self._shared = 0
+        # While the thread is at work the open snapshots are its own, and what it has read; None: it has not come so far.
+        self._is_at_work = False
+        self._uploads: dict[int, Upload] = {}
+        self._data: bytes | None = None
+
+    def tick(self, now_ms: int, behind: Sequence[int]) -> None:
+        """Offers a snapshot to those that need one, and goes on with what was asked."""
+        self._now_ms, self._shared = now_ms, 0
+        for node_id, fetch in [*self._fetches.items()]:
+            if now_ms - fetch.moved_ms > limits.FETCH_IDLE_MS_MAX or now_ms - fetch.begin_ms > limits.FETCH_MS_MAX:
+                del self._fetches[node_id]
+        for node_id in behind:
+            if node_id not in self._due and (index := self._to_offer(node_id)):
+                self._due[node_id], self._offered_ms[node_id] = index, now_ms
+        self._go_on()
+
+    def fetched(self) -> list[int]:
+        """Indexes of the snapshots that are being fetched: those, and the log behind them, are to be kept."""
+        return sorted({fetch.index for fetch in self._fetches.values()})
+
+    def on_message(self, sender: int, ask: Ask) -> None:
+        """Somebody wants a piece, and no longer what he wanted before."""
+        self._due[sender] = ask
+        fetch = self._fetches.get(sender)
+        if (fetch is None or fetch.index != ask.index) and ask.index in self._store.list():
+            fetch = self._fetches[sender] = _Fetch(ask.index, self._now_ms)
+        if fetch is not None and fetch.index == ask.index and ask.offset > fetch.offset:
+            fetch.offset, fetch.moved_ms = ask.offset, self._now_ms
+        self._go_on()
+
+    def close(self) -> None:
+        """Nothing more is begun; the files are closed when the thread is done."""
+        self._due.clear()
+        self._files.do(partial(self._close_all_but, ()))
+
+    def _to_offer(self, node_id: int) -> int:
+        """The newest, unless the node has begun with another; 0: none, or not now."""
+        now_ms, fetch = self._now_ms, self._fetches.get(node_id)
+        is_beginning = fetch is not None and fetch.is_whole and now_ms - fetch.moved_ms < BEGIN_MS
+        if is_beginning or now_ms - self._offered_ms.get(node_id, -OFFER_MS) < OFFER_MS:
+            return 0
+        right = [index for index in self._store.list() if now_ms >= self._withheld_ms.get(index, 0)]
+        if fetch is not None and fetch.index in right and not fetch.is_whole:
+            return fetch.index
+        return max(right, default=0)
+
+    def _go_on(self) -> None:
+        if self._is_at_work:
+            return
+        if self._due and self._shared < SHARE_BYTES:
+            node_id, due = next(iter(self._due.items()))
+            self._is_at_work = True
+            self._files.do(partial(self._read, due), partial(self._answer, node_id, due))
+        elif self._uploads and self._uploads.keys() - self.fetched():
+            self._is_at_work = True
+            self._files.do(partial(self._close_all_but, self.fetched()), self._end)
+
+    def _answer(self, node_id: int, due: int | Ask, error: Exception | None) -> None:
+        """The thread has done what it could for a node."""
+        index = due.index if isinstance(due, Ask) else due
+        upload, data = self._uploads.get(index), self._data if error is None else b""
+        self._data = None
+        if (fault := error or (upload.damage if upload is not None else None)) is not None:
+            self._withhold(index, fault)
+        if self._due.get(node_id) == due:
+            del self._due[node_id]
+            if data is None:
+                self._due[node_id] = due  # the others first
+        if isinstance(due, Ask):
+            self._send_piece(node_id, due, data, upload)
+        elif upload is not None and error is None:
+            self._send(node_id, Offer(index, upload.size, upload.identity))
+        self._end(None)
+
+    def _send_piece(self, node_id: int, ask: Ask, data: bytes | None, upload: Upload | None) -> None:
+        fetch = self._fetches.get(node_id)
+        if fetch is not None and fetch.index == ask.index:
+            fetch.is_whole = bool(data) and upload is not None and ask.offset + ask.size >= upload.size
+            if data is None:
+                fetch.moved_ms = self._now_ms  # it is this node that takes its time
+        if data is not None:
+            self._send(node_id, Piece(ask.index, ask.offset, data))
+            self._shared += len(data)
+
+    def _withhold(self, index: int, fault: Exception) -> None:
+        if not isinstance(fault, SnapshotDamaged | OSError):
+            raise fault
+        if isinstance(fault, FileNotFoundError) or self._now_ms < self._withheld_ms.get(index, 0):
+            return  # it was about to be removed; it has been said
+        if isinstance(fault, SnapshotDamaged):
+            logger.warning("%s: the snapshot is not offered any more", fault)
+            self._withheld_ms[index] = math.inf
+        else:
+            logger.warning("%s cannot be read (%s): it is not offered for now", self._store.path(index), fault.strerror)
+            self._withheld_ms[index] = self._now_ms + RETRY_MS
+
+    def _end(self, error: Exception | None) -> None:
+        if error is not None:
+            raise error
+        self._is_at_work = False
+        self._go_on()
+
+    # --- the thread's
+
+    def _read(self, due: int | Ask) -> None:
+        index = due.index if isinstance(due, Ask) else due
+        if index not in self._uploads:
+            self._uploads[index] = Upload(self._store, index)
+        upload = self._uploads[index]
+        if not isinstance(due, Ask):
+            self._data = b""
+            return
+        try:
+            if upload.check_towards(due.offset):
+                self._data = upload.read(due.offset, due.size)
+        except OSError:
+            self._uploads.pop(index).close()  # its check cannot go on
+            raise
+
+    def _close_all_but(self, kept: Collection[int]) -> None:
+        for index in self._uploads.keys() - kept:
+            self._uploads.pop(index).close()

@@ -1,0 +1,70 @@
+"""Goal: writes go on while a node fetches a snapshot, whatever the leader's disk does with that file.
+
+Method: real nodes, of which one has lost its directory.  A lease on the leader's newest snapshot makes its open(2) wait as a disk
+does that hangs; a directory in its place makes it fail."""
+
+import fcntl
+import shutil
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from fastzk import Client
+from fastzk.limits import SNAPSHOTS_KEPT
+from fastzk.testing.ensemble import Ensemble, Node, wait_for
+
+pytestmark = pytest.mark.process
+
+SECONDS = 20
+VALUE = bytes(300_000)  # four of them bring a snapshot, and fill a file of the log
+
+
+def snapshots(node: Node) -> list[Path]:
+    return sorted((node.data_dir / "snapshots").glob("snapshot.????????????????"))
+
+
+@pytest.fixture
+def scene(tmp_path: Path) -> Iterator[tuple[Ensemble, Client, Node]]:
+    """The nodes, a client of their leader, and the one that does not run and will need a snapshot."""
+    with Ensemble(3, tmp_path, ["--snapshot-log-mib", "1", "--balance", "off"]) as nodes:
+        leader, behind = nodes.leader(), nodes.followers()[0]
+        behind.stop()
+        shutil.rmtree(behind.data_dir)
+        with Client(leader.native_host) as client:
+            client.create("/large")
+            for taken in range(1, SNAPSHOTS_KEPT + 1):
+                for _ in range(4):
+                    client.set("/large", VALUE)
+                wait_for(lambda n=taken: leader.log_path.read_text().count("snapshot at entry") == n, SECONDS, "a snapshot")
+            wait_for(lambda: not (leader.data_dir / "log" / f"log.{1:016x}").exists(), SECONDS, "the log's first file to go")
+            yield nodes, client, behind
+
+
+def test_writes_go_on_while_the_snapshot_for_a_follower_does_not_come_from_the_disk(scene: tuple[Ensemble, Client, Node]) -> None:
+    nodes, client, behind = scene
+    leader, epoch = nodes.leader(), client.last_zxid >> 32
+    with snapshots(leader)[-1].open("r+b") as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process
+        fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        behind.start()
+        wait_for(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, SECONDS, "the leader to open it")
+        for number in range(100):
+            assert client.set("/large", b"%d" % number).mzxid >> 32 == epoch
+    nodes.wait_all_serving()
+    assert nodes.digest()
+    assert nodes.leader() is leader
+
+
+def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, Client, Node]) -> None:
+    nodes, client, behind = scene
+    leader, epoch = nodes.leader(), client.last_zxid >> 32
+    newest = snapshots(leader)[-1]
+    newest.unlink()
+    newest.mkdir()
+    behind.start()
+    nodes.wait_all_serving()
+    assert nodes.digest()
+    assert client.set("/large", b"").mzxid >> 32 == epoch
+    assert f"{newest} cannot be read (Is a directory)" in leader.log_path.read_text()
