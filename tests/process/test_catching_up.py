@@ -1,7 +1,7 @@
-"""Goal: writes go on while a node fetches a snapshot, whatever the leader's disk does with that file.
+"""Goal: writes go on while a node catches up, whatever the leader's disk does with the snapshot or the log that it needs.
 
-Method: real nodes, of which one has lost its directory.  A lease on the leader's newest snapshot makes its open(2) wait as a disk
-does that hangs; a directory in its place makes it fail."""
+Method: real nodes, of which one is far behind.  A lease on a file of the leader's makes its open(2) wait as a disk does
+that hangs; a directory in its place makes it fail."""
 
 import fcntl
 import shutil
@@ -13,6 +13,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.limits import SNAPSHOTS_KEPT
+from fastzk.raft.settings import Limits
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
 
 pytestmark = pytest.mark.process
@@ -42,10 +43,10 @@ def scene(tmp_path: Path) -> Iterator[tuple[Ensemble, Client, Node]]:
             yield nodes, client, behind
 
 
-def test_writes_go_on_while_the_snapshot_for_a_follower_does_not_come_from_the_disk(scene: tuple[Ensemble, Client, Node]) -> None:
-    nodes, client, behind = scene
-    leader, epoch = nodes.leader(), client.last_zxid >> 32
-    with snapshots(leader)[-1].open("r+b") as file:
+def write_while_it_hangs(nodes: Ensemble, client: Client, behind: Node, needed: Path) -> None:
+    """The same leader goes on; and the node gets level when the file is to be had."""
+    leader, epoch = nodes.leader(), client.set("/large", b"").mzxid >> 32
+    with needed.open("r+b") as file:
         fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         behind.start()
@@ -55,6 +56,22 @@ def test_writes_go_on_while_the_snapshot_for_a_follower_does_not_come_from_the_d
     nodes.wait_all_serving()
     assert nodes.digest()
     assert nodes.leader() is leader
+
+
+def test_writes_go_on_while_the_snapshot_for_a_follower_does_not_come_from_the_disk(scene: tuple[Ensemble, Client, Node]) -> None:
+    write_while_it_hangs(*scene, snapshots(scene[0].leader())[-1])
+
+
+def test_writes_go_on_while_the_log_for_a_follower_does_not_come_from_the_disk(tmp_path: Path) -> None:
+    with Ensemble(3, tmp_path, ["--balance", "off"]) as nodes:
+        leader, behind = nodes.leader(), nodes.followers()[0]
+        behind.stop()
+        with Client(leader.native_host) as client:
+            client.create("/large")
+            for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than it keeps in memory, or in a file
+                client.set("/large", VALUE)
+            leader_log = sorted((leader.data_dir / "log").glob("log.*"))
+            write_while_it_hangs(nodes, client, behind, leader_log[0])
 
 
 def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, Client, Node]) -> None:

@@ -199,8 +199,8 @@ MUTANTS = (
         5,
         "forgets unsynced ranges when its window is full",
         "log.py",
-        "while self._window_bytes > target and self._window[count].last_index <= self.synced_index:",
-        "while self._window_bytes > target:",
+        "if self._window_bytes <= target or entries.last_index > self.synced_index:",
+        "if self._window_bytes <= target:",
     ),
     Mutant(
         0,

@@ -76,6 +76,9 @@ class RangeDisk:
             ranges.append(entries)
         return ranges
 
+    def range_start(self, index: int) -> int:
+        return self._firsts[bisect_right(self._firsts, index) - 1]
+
     def memberships(self) -> Sequence[tuple[int, Membership]]:
         return [(entries.last_index, entries.membership) for entries in self._durable if entries.membership is not None]
 

@@ -8,6 +8,7 @@ quorum holds may still be overwritten by a leader that never saw it.
 Rule: it says what is committed only once a quorum has answered what was sent after the question, and something of its own epoch is
 committed: before that another may lead, or have committed what this one does not know to be.
 Rule: nor does it say so while a follower may have committed more by itself (synced_ahead).
+Rule: it waits for no disk: who lacks what is not at hand gets heartbeats until it is.
 """
 
 from collections.abc import Mapping
@@ -227,6 +228,8 @@ class Leader:
             is_sent = False
             while self._may_send(progress):
                 bytes_max = self._limits.probe_bytes_max if progress.is_probing else self._limits.append_bytes_max
+                if self._log.would_wait(other, progress.next_index, bytes_max):
+                    break
                 ranges = tuple(self._log.read(progress.next_index, bytes_max))
                 if not ranges or self._log.epoch_at(progress.next_index - 1) is None:
                     self._fall_behind(progress)

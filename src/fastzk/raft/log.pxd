@@ -3,7 +3,7 @@
 cimport cython
 from fastzk.raft.messages cimport Range
 
-cdef int COUNTER_BITS, RANGE_BYTES_OVERHEAD
+cdef int COUNTER_BITS, EVICTED_PART, RANGE_BYTES_OVERHEAD
 
 
 cdef class RaftLog:
@@ -19,6 +19,7 @@ cdef class RaftLog:
     cdef readonly long long committed_index
     cdef readonly long long delivered_index
     cdef readonly long long generation
+    cdef public object is_at_hand
     cdef readonly long long last_epoch
     cdef readonly long long last_index
     cdef readonly long long synced_index
@@ -32,6 +33,8 @@ cdef class RaftLog:
 
     @cython.locals(entries=Range)
     cpdef epoch_at(self, long long index)
+
+    cpdef bint would_wait(self, node_id, long long first_index, long long bytes_max) except -1
 
     @cython.locals(entries=Range, start=Py_ssize_t, end=Py_ssize_t, size="long long", window_first="long long")
     cpdef list read(self, long long first_index, long long bytes_max)
@@ -49,4 +52,9 @@ cdef class RaftLog:
 
     @cython.locals(first=Range, entries=Range, count=Py_ssize_t)
     cpdef tuple take_committed(self, long long bytes_max)
+
+    @cython.locals(entries=Range, keep=Py_ssize_t)
+    cdef _forget(self, long long edge)
+
+    @cython.locals(entries=Range, count=Py_ssize_t, target="long long")
     cdef _evict(self)

@@ -17,7 +17,7 @@ report of an older one counts for nothing.
 """
 
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from fastzk.raft.membership import Membership
@@ -25,6 +25,8 @@ from fastzk.raft.messages import COUNTER_BITS, Range
 
 # What a range costs beside its payload, so that many small ones are limited too.
 RANGE_BYTES_OVERHEAD = 128
+# A full window forgets one of so many parts: of the smallest ranges that takes half a millisecond.
+EVICTED_PART = 64
 
 
 class LogReader(Protocol):
@@ -44,8 +46,15 @@ class LogReader(Protocol):
     def read(self, first_index: int, bytes_max: int) -> list[Range]:
         """Whole ranges from the one that holds first_index on: at least one, and others while they fit."""
 
+    def range_start(self, index: int) -> int:
+        """The first index of the range that holds an index from first_index to last_index."""
+
     def memberships(self) -> Sequence[tuple[int, Membership]]:
         """Last index and membership of each range held that brings one, oldest first.  Asked once, at the start."""
+
+
+# Of (node, first index, bytes at most): whether LogReader.read() gives that without waiting.
+IsAtHand = Callable[[int, int, int], bool]
 
 
 class RaftLog:
@@ -56,6 +65,7 @@ class RaftLog:
 
         applied_index is the end of a snapshot that the caller has loaded: committed, and not to be given out again."""
         self._reader = reader
+        self.is_at_hand: IsAtHand | None = None  # None: always
         # Where the held log begins, and the memberships that stand in it, oldest first.
         self._base = (reader.first_index - 1, base)
         self._memberships = [held for held in reader.memberships() if held[0] >= reader.first_index]
@@ -148,8 +158,15 @@ class RaftLog:
         """The first index of the range that holds index; index itself past the end; None if it is no longer held."""
         if index > self.last_index:
             return self.last_index + 1
-        found = self.read(index, 1)
-        return found[0].first_index if found else None
+        if index >= self._window_first():
+            return self._firsts[self._place(index)]
+        return self._reader.range_start(index) if index >= self.first_index else None
+
+    def would_wait(self, node_id: int, first_index: int, bytes_max: int) -> bool:
+        """Whether read() of that for a node would wait for the disk."""
+        if first_index >= self._window_first() or first_index < self.first_index or self.is_at_hand is None:
+            return False
+        return not self.is_at_hand(node_id, first_index, bytes_max)
 
     def read(self, first_index: int, bytes_max: int) -> list[Range]:
         """Whole ranges from the one that holds first_index on, at least one if any is there and held."""
@@ -271,18 +288,19 @@ class RaftLog:
 
     def _forget(self, edge: int) -> None:
         keep = bisect_right(self._firsts, edge)
-        self._window_bytes -= sum(entries.size + RANGE_BYTES_OVERHEAD for entries in self._window[:keep])
+        for entries in self._window[:keep]:
+            self._window_bytes -= len(entries.payload) + RANGE_BYTES_OVERHEAD
         del self._window[:keep], self._firsts[:keep]
 
     def _evict(self) -> None:
-        """Forgets the oldest synced ranges when the window is too big; an eighth at a time, so it is cheap."""
+        """Forgets the oldest synced ranges when the window is too big: many at a time, but no more than a moment's work."""
         if self._window_bytes <= self._window_bytes_max:
             return
-        target = self._window_bytes_max - self._window_bytes_max // 8
+        target = self._window_bytes_max - self._window_bytes_max // EVICTED_PART
         count = 0
-        while self._window_bytes > target and self._window[count].last_index <= self.synced_index:
-            self._window_bytes -= self._window[count].size + RANGE_BYTES_OVERHEAD
-            count += 1
-            if count == len(self._window):
+        for entries in self._window:
+            if self._window_bytes <= target or entries.last_index > self.synced_index:
                 break
+            self._window_bytes -= len(entries.payload) + RANGE_BYTES_OVERHEAD
+            count += 1
         del self._window[:count], self._firsts[:count]

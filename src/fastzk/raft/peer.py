@@ -22,7 +22,7 @@ takes the log like an observer, and neither votes nor campaigns until become_sou
 from fastzk.raft.elector import Elector
 from fastzk.raft.follower import Follower
 from fastzk.raft.leader import Leader
-from fastzk.raft.log import LogReader, RaftLog
+from fastzk.raft.log import IsAtHand, LogReader, RaftLog
 from fastzk.raft.making import make_ready
 from fastzk.raft.membership import Membership
 from fastzk.raft.messages import (
@@ -68,17 +68,19 @@ class Peer(Elector):
         election_ticks: int = 10,
         heartbeat_ticks: int = 1,
         limits: Limits | None = None,
+        is_at_hand: IsAtHand | None = None,
     ) -> None:
         """epoch and vote are the hard state last persisted, (0, None) for a node that is new.
 
         membership is the one in force where the log begins; what the log holds follows it.  A node that is not sound, and
         does not know its epoch any more, brings that of its log's end.  applied_index is the end of the snapshot that was
         loaded, if one was; committed_index is known to be committed, and no leader may have it cut.  directory is the uid of the
-        one that all this comes from."""
+        one that all this comes from.  Once is_at_hand has said no, the caller calls brought() when it is to be asked again."""
         assert 0 < heartbeat_ticks < election_ticks, f"heartbeat {heartbeat_ticks}, election {election_ticks}"
         self._heartbeat_ticks = heartbeat_ticks
         limits = limits or Limits()
         own_log = RaftLog(log, membership, limits.window_bytes_max, applied_index)
+        own_log.is_at_hand = is_at_hand
         follower = Follower(node_id, own_log, committed_index if is_sound else 0)
         super().__init__(
             node_id,
@@ -293,6 +295,10 @@ class Peer(Elector):
     def take_answers(self) -> list[tuple[int, int, int]]:
         """Takes (node, its number, index) of what ask() has brought and a quorum has confirmed."""
         return self._leader.take_answers() if self._leader is not None else []
+
+    def brought(self) -> None:
+        """Some of the log is at hand that was not."""
+        self._is_stirred = True
 
     def purged(self) -> None:
         """The log that the caller reads begins later now; a snapshot covers what was before."""

@@ -13,7 +13,7 @@ import errno
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import chain, pairwise
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
 from fastzk.limits import BLOCKS_IN_FLIGHT_MAX, REPLAY_BYTES, SEGMENT_BYTES_MAX
@@ -63,6 +63,16 @@ class Done:
     # Batches synced since the writer was made, and how long the last sync took.
     syncs: int
     sync_ns: int
+
+
+class Stretch(NamedTuple):
+    """Blocks that are neighbours in a file, and are read together."""
+
+    places: range  # in the BlockIndex
+    last_index: int
+    segment: int
+    offset: int
+    size: int
 
 
 class SegmentLog:
@@ -160,23 +170,31 @@ class SegmentLog:
         if first_index < self.first_index:
             raise ValueError(f"index {first_index} is before the first of the log, {self.first_index}")
         found: list[Range] = []
-        if first_index > self.end.last_index:
-            return found
-        place, size = self.blocks.find(first_index), 0
-        while place < len(self.blocks) and (not found or size + self.blocks.size[place] <= bytes_max):
-            # Neighbours in a file are read together.
-            stop, begin = place + 1, self.blocks.offset[place]
-            size += self.blocks.size[place]
-            while stop < len(self.blocks) and self.blocks.segment[stop] == self.blocks.segment[place]:
-                if size + self.blocks.size[stop] > bytes_max:
-                    break
-                size += self.blocks.size[stop]
+        for stretch in self.stretches(first_index, bytes_max):
+            piece = self._read(stretch.segment, stretch.offset, stretch.size)
+            found += [self._range(place, piece, stretch.offset) for place in stretch.places]
+        return found
+
+    def stretches(self, first_index: int, bytes_max: int) -> list[Stretch]:
+        """Where that stands which read() gives; the disk is not asked."""
+        found: list[Stretch] = []
+        blocks, size = self.blocks, 0
+        place = blocks.find(first_index) if first_index <= self.end.last_index else len(blocks)
+        while place < len(blocks) and (not found or size + blocks.size[place] <= bytes_max):
+            stop, begin = place + 1, blocks.offset[place]
+            size += blocks.size[place]
+            while stop < len(blocks) and blocks.segment[stop] == blocks.segment[place] and size + blocks.size[stop] <= bytes_max:
+                size += blocks.size[stop]
                 stop += 1
-            end = self.blocks.offset[stop - 1] + self.blocks.size[stop - 1]
-            piece = self._read(self.blocks.segment[place], begin, end - begin)
-            found += [self._range(at, piece, begin) for at in range(place, stop)]
+            end = blocks.offset[stop - 1] + blocks.size[stop - 1]
+            last_index = blocks.first_index[stop] - 1 if stop < len(blocks) else self.end.last_index
+            found.append(Stretch(range(place, stop), last_index, blocks.segment[place], begin, end - begin))
             place = stop
         return found
+
+    def range_start(self, index: int) -> int:
+        """The first index of the block that holds this one."""
+        return self.blocks.first_index[self.blocks.find(index)]
 
     def add(self, block: BlockInfo, segment: int, offset: int) -> None:
         """The writer's: the next block is on the disk, at this place."""

@@ -87,7 +87,7 @@ class NodeCore:
         self.machine, base = loaded(config, world, arena, store, found.snapshot)
         self._logged_members = LoggedMembers(base, self.log)
         self._members_file = members_file(config, world)
-        self.peer = peer_of(config, world, found, base, self.machine.applied_index)
+        self.peer = peer_of(config, world, found, base, self.machine.applied_index, self.files)
         self._log_matching = LogMatching(self.peer, self.writer)
         self.rejoining = rejoining_of(config, world, found, base, SoundnessBeside(found.soundness_file, self._vouch))
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)

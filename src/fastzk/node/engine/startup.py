@@ -9,8 +9,9 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import format_tree
 from fastzk.config import NodeConfig
 from fastzk.node.engine.agreed_settings import AgreedSettings
-from fastzk.node.engine.disk_tasks import SoundnessBeside
+from fastzk.node.engine.disk_tasks import DiskTasks, SoundnessBeside
 from fastzk.node.engine.ports import World
+from fastzk.node.engine.reading_ahead import ReadingAhead
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.peer import Peer
@@ -53,9 +54,10 @@ def loaded(config: NodeConfig, world: World, arena: Arena, store: SnapshotStore,
     return machine, Members.decode(meta.membership)
 
 
-def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, applied_index: int) -> Peer:
+def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, applied_index: int, files: DiskTasks) -> Peer:
     """This node's part in the agreement, as its disk has left it."""
-    return Peer(
+    ahead = ReadingAhead(found.log, files)
+    peer: Peer = Peer(
         config.node_id,
         base.membership,
         log=found.log,
@@ -69,7 +71,9 @@ def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, a
         heartbeat_ticks=min(limits.HEARTBEAT_TICKS, (world.election_ticks + 1) // 2),
         limits=world.peer_limits,
         random=world.random,
+        is_at_hand=lambda node_id, first_index, bytes_max: ahead.is_at_hand(node_id, first_index, bytes_max, peer.brought),
     )
+    return peer
 
 
 def rejoining_of(config: NodeConfig, world: World, found: Recovered, base: Members, file: SoundnessBeside) -> Rejoining:
