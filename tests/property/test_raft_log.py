@@ -5,6 +5,8 @@ every question is asked of both.  Some ranges bring a membership, and now and th
 arithmetic is compared with counting by hand.
 """
 
+import gc
+
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
@@ -155,3 +157,12 @@ def test_an_election_is_won_by_more_than_half_and_lost_when_that_is_impossible(v
     possible = [voter for voter in range(1, count + 1) if votes.get(voter) is not False]
     expected = Tally.WON if 2 * len(granted) > count else Tally.OPEN if 2 * len(possible) > count else Tally.LOST
     assert Quorum(Membership(tuple(range(1, count + 1)))).tally(votes) is expected
+
+
+def test_the_window_gives_the_garbage_collector_nothing_to_look_through() -> None:
+    """Its pause would grow with the window, and come on all nodes at the same write."""
+    log = RaftLog(RangeDisk(), Membership((1,)), 64 << 20)
+    before = len(gc.get_objects())
+    for index in range(1, 10_001):
+        log.append(Range(index, index, 1, (1 << 32) + index, b"block"))
+    assert len(gc.get_objects()) < before + 1000

@@ -13,6 +13,8 @@ Every message names its sender and the sender's epoch.  The network may lose, re
 
 from dataclasses import dataclass
 
+import cython
+
 from fastzk.raft.membership import Membership
 
 # An epoch is the upper half of a zxid, which clients read as a signed number of 64 bits.
@@ -27,6 +29,8 @@ class ProtocolError(Exception):
     """Another node sent what no correct node sends.  The message has changed nothing."""
 
 
+@cython.no_gc  # a log keeps up to 200,000 in memory: to look for garbage in them would stop all writes for 16 ms
+@cython.cclass
 @dataclass(unsafe_hash=True)
 class Range:
     """One replicated batch: the entries first_index to last_index, with consecutive zxids from first_zxid on."""
