@@ -3,6 +3,7 @@
 Method: one state machine that is led by hand; a tick is a call, the clock a number."""
 
 import struct
+import time
 
 from fastzk._core.apply.blocks import make_entry, seal
 from fastzk._core.apply.machine import Machine
@@ -98,3 +99,18 @@ def test_who_comes_back_before_his_turn_is_spared() -> None:
     assert leader.tick() == [1]
     assert leader.tick() == []
     assert [each[0] for each in leader.machine.sessions()] == [2]
+
+
+def test_a_session_that_ends_costs_no_more_where_many_do() -> None:
+    """Each once went past the places of all before it: a leader stood still for tenths of a second, tick after tick."""
+
+    def seconds_for_each(count: int) -> float:
+        leader = Leader()
+        leader.machine.session_piece = count
+        leader.clock.table.begin([(session_id, 1, TIMEOUT_MS) for session_id in range(1, count + 1)], 0)
+        leader.sleep(3 * TIMEOUT_MS)
+        begun = time.thread_time()
+        assert len(leader.tick(is_lost=True)) == count
+        return (time.thread_time() - begun) / count
+
+    assert min(seconds_for_each(100_000) for _ in range(2)) < 6 * seconds_for_each(2000)

@@ -80,10 +80,11 @@ class SessionClock:
             self._over.setdefault(session_id, attach_zxid)
         chosen: list[tuple[int, int]] = []
         count = 0
-        while self._over:
-            session_id = next(iter(self._over))
+        for session_id, attach_zxid in self._over.items():
             count += 1 + machine.ephemerals_of(session_id)
             if chosen and count > machine.session_piece:
                 break
-            chosen.append((session_id, self._over.pop(session_id)))
+            chosen.append((session_id, attach_zxid))
+        for session_id, _ in chosen:
+            del self._over[session_id]
         return chosen
