@@ -1,4 +1,4 @@
-"""This version beside a former one, in pairs of turns: whether reads, writes, failover, a restart or memory have become worse.
+"""This version beside a former one, in pairs of turns: whether reads, writes, failover, catching up, a restart or memory are worse.
 
     python bench/versus_former.py build/former/5bc7fca/.venv/bin/fastzk-node        make bench-former builds it first
 
@@ -7,12 +7,18 @@ A ratio is this version's figure to the former one's: the median of the pairs, a
 
 import argparse
 import contextlib
+import os
 import statistics
+import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 
 import stage
+from fastzk import Client
 from fastzk.bench.load import Workload
 from fastzk.bench.load import run as run_load
 from fastzk.limits import SNAPSHOT_ENTRIES, SNAPSHOTS_KEPT
@@ -40,6 +46,8 @@ LOADS = [
 # Until then the oldest snapshots and the log behind them go, as they do all the time under load that lasts; a turn sees that twice.
 LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
 LASTING_S_MAX = 600.0  # of a load that ends by its count
+# What a follower misses: 200 MB, which is more than a leader keeps in memory, and less than brings a snapshot.
+MISSED_WRITES, MISSED_VALUE_BYTES, CATCHING_UP_PAIRS = 4000, 50_000, 7
 # Takes one figure of one version, in the pair of that number.
 Take = Callable[[int], float]
 
@@ -138,6 +146,41 @@ def compare_failover(former: Path, scale: float) -> None:
             compare(f"leader {what}: longest gap, ms", takes, stage.scaled(pairs, scale))
 
 
+def compare_catching_up(former: Path, scale: float) -> None:
+    """One setData after the other at the leader, while a follower gets what it has missed; the kernel has forgotten that log."""
+    count = stage.scaled(MISSED_WRITES, scale)
+    missed = Workload(connections=4, window=4, get_percent=0, keys=4, value_bytes=MISSED_VALUE_BYTES)
+
+    def get_level(ensemble: Ensemble, node: Node) -> None:
+        ensemble.restart(node)
+        with Client(node.native_host) as client:
+            client.sync("/")
+
+    def take(ensemble: Ensemble, levels_ms: list[float], _pair: int) -> float:
+        leader, behind = ensemble.leader(), ensemble.followers()[0]
+        behind.stop()
+        Outcome.of(run_load([leader.zk], replace(missed, warm_up_s=0, duration_s=LASTING_S_MAX, operations=count)), "setData")
+        let_disks_rest(REST_S_MAX * scale)
+        for path in (leader.data_dir / "log").glob("log.*"):
+            with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        with Client(leader.native_host) as client, ThreadPoolExecutor(1) as thread:
+            times = [time.monotonic()]
+            restarting = thread.submit(get_level, ensemble, behind)
+            while len(times) < 2 or not restarting.done():
+                client.set("/", b"")
+                times.append(time.monotonic())
+            restarting.result()
+        levels_ms.append(1000 * (times[-1] - times[0]))
+        return 1000 * max(after - before for before, after in pairwise(times))
+
+    with both(former, 3) as ensembles:
+        levels: tuple[list[float], list[float]] = [], []
+        takes = [partial(take, *each) for each in zip(ensembles, levels, strict=True)]
+        compare("longest write while a follower catches up, ms", takes, stage.scaled(CATCHING_UP_PAIRS, scale))
+        tell("from its start until it is level, ms", *levels)
+
+
 def compare_restart(former: Path, scale: float) -> None:
     """With a short log, and with a long one that is not all applied."""
 
@@ -178,6 +221,7 @@ PARTS = {
     "loads": compare_loads,
     "lasting": compare_lasting,
     "failover": compare_failover,
+    "catching-up": compare_catching_up,
     "restart": compare_restart,
     "memory": compare_memory,
 }

@@ -17,8 +17,8 @@ from fastzk.storage.disk import Disk
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.segments import LogDamaged, open_segment
 
-PIECE_BYTES, PIECE_BYTES_MAX = 1 << 20, 16 << 20
-READ_BYTES = 256 << 10  # at a time
+PIECE_BYTES, PIECE_BYTES_MAX = 4 << 20, 16 << 20
+READ_BYTES = 1 << 20  # at a time
 
 
 @dataclass(slots=True)
