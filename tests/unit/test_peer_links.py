@@ -50,6 +50,21 @@ def test_a_closed_peer_is_noticed_and_a_new_one_is_heard(pair: Pair) -> None:
     assert pair.one.take_holes() == []
 
 
+def test_a_node_that_is_back_is_called_as_soon_as_it_is_heard(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+    pair.send(pair.one, 2, b"a")
+    assert pair.one.take_found() == [2]
+    monkeypatch.setattr("fastzk.transport.dialer.RETRY_S", 3600)
+    monkeypatch.setattr("fastzk.transport.dialer.RETRY_S_MAX", 3600)
+    pair.end(pair.two)
+    pair.until(lambda: pair.one.take_lost() == [2])
+    pair.two = pair.start(2, incarnation=23)
+    pair.until(lambda: pair.two.take_found() == [1])
+    assert pair.one.take_found() == []
+    assert pair.two.send(1, [b"back"])
+    pair.until(lambda: pair.one.take_found() == [2])
+    assert pair.one.send(2, [b"welcome"])
+
+
 def bare(pair: Pair) -> zmq.Socket[bytes]:
     """A DEALER of nobody, connected to node 2."""
     dealer = pair.context.socket(zmq.DEALER)

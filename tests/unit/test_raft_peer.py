@@ -55,6 +55,18 @@ def test_nothing_is_proposed_before_the_caller_knows_that_it_leads() -> None:
     assert (peer.next_index, peer.next_zxid) == (6, 1 << 32 | 5)
 
 
+def test_who_is_linked_anew_hears_of_the_leader_without_a_tick() -> None:
+    leader, follower = new_leader(Limits()), new_peer()
+    leader.peer_lost(2)
+    leader.ready()
+    for peer in (leader, follower):
+        peer.peer_found(2)
+        peer.peer_found(9)
+    ready = leader.ready()
+    assert [(to, type(message)) for to, message in ready.messages] == [(2, Append)]
+    assert follower.ready() is None
+
+
 def test_only_a_leader_proposes() -> None:
     peer = new_peer()
     with pytest.raises(NotLeader, match="follower"):

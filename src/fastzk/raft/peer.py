@@ -242,6 +242,11 @@ class Peer(Elector):
         elif self.leader_id == node_id:
             self._look_for_leader()
 
+    def peer_found(self, node_id: int) -> None:
+        """A link to node_id was made: a leader's next heartbeat to it is due now."""
+        if (progress := self._progress().get(node_id)) is not None:
+            self._is_stirred = progress.is_heartbeat_due = True
+
     def propose(self, count: int, payload: Payload) -> Range:
         """Appends one range of count entries, from next_index and next_zxid on.
 

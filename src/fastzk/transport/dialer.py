@@ -75,6 +75,11 @@ class Dialer:
         else:
             self.connection = self._call(now_s)
 
+    def hurry(self) -> None:
+        """The node has called: the next try is not put off."""
+        if self.connection is None:
+            self._due_s = 0.0
+
     def end(self, now_s: float) -> None:
         """The connection is over: there will be another."""
         self._wait(now_s)

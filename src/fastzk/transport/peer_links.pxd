@@ -24,6 +24,7 @@ cdef class Links:
     cdef dict _lost
     cdef dict _holes
     cdef readonly bint has_lost
+    cdef readonly list found
     cdef LinkHead _head_heard
     cdef object _complaints
     cdef object _stranger_time
@@ -47,7 +48,7 @@ cdef class Links:
     @cython.locals(count="unsigned long long", sequence="unsigned long long")
     cpdef long long take_back(self) except -1
 
-    @cython.locals(connection=Connection, sender="long long", now_s=double, messages=list, message=list)
+    @cython.locals(connection=Connection, sender="long long", now_s=double, messages=list, message=list, was_ready=bint)
     cpdef list receive(self, list ready)
     cpdef list take_lost(self)
     cpdef list take_holes(self)

@@ -89,6 +89,8 @@ class Links:
         self._holes: dict[int, None] = {}
         # Whether one of the two has something.
         self.has_lost = False
+        # Nodes that can be spoken to since the last take_found(), and could not before.
+        self.found: list[int] = []
         self._head_heard = LinkHead()
         self._complaints = Complaints(logger)
         self._stranger_time = StrangerTime()
@@ -169,6 +171,7 @@ class Links:
         for source in ready:
             if isinstance(source, Connection):
                 connection = source
+                was_ready = connection.is_ready
                 if connection.is_known or connection.node_id:
                     messages = connection.receive()
                 else:
@@ -187,6 +190,8 @@ class Links:
                     connection.give_up("too much has arrived that is no whole message")
                 if connection.fault is not None:
                     self._end(connection, now_s)
+                elif connection.node_id and connection.is_ready and not was_ready:
+                    self.found.append(connection.node_id)
             elif source in self._listeners:
                 self._take_in(source, now_s)
         if now_s >= self._tend_due_s:
@@ -354,6 +359,11 @@ class Links:
         self.has_lost = bool(self._holes)
         return lost
 
+    def take_found(self) -> list[int]:
+        """Nodes to which a connection was made since the last call."""
+        found, self.found = self.found, []
+        return found
+
     def take_holes(self) -> list[int]:
         """Nodes from which at least one message was lost since the last call."""
         holes = list(self._holes)
@@ -414,6 +424,9 @@ class Links:
             connection.is_known = True
             connection.trust()
             self._stranger_time.know(connection.address)
+            if sender in self._dialers:  # it is there again
+                self._dialers[sender].hurry()
+                self._tend_due_s = now_s
         if self.history and history and history != self.history:
             self.complain(f"node {sender}", f"its data is of another ensemble: history {history:016x}, ours {self.history:016x}")
             return 0

@@ -346,6 +346,11 @@ class NodeCore:
             self.session_clock.lose(0)
         self.peer.peer_lost(node_id)
 
+    def node_found(self, node_id: int) -> None:
+        """A link to another node was made: it need not wait to hear who is there, and who leads."""
+        self._nodes.send(node_id, self._present())
+        self.peer.peer_found(node_id)
+
     def node_skipped(self, node_id: int) -> None:
         """Something that another node sent has not arrived."""
         if self.is_leader:

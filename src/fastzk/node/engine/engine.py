@@ -276,6 +276,9 @@ class Engine:
                 self._core.node_lost(node_id)
             for node_id in links.take_holes():
                 self._core.node_skipped(node_id)
+        if links.found:
+            for node_id in links.take_found():
+                self._core.node_found(node_id)
 
     def _hear_workers(self) -> None:
         for kind, number, count, round_, payload in self._workers.receive():
