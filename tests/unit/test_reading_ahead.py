@@ -129,3 +129,16 @@ def test_what_the_thread_cannot_read_is_told_by_the_turn() -> None:
     assert leading.turn(1) == 1
     with pytest.raises(LogDamaged, match="EIO"):
         leading.turn(1)
+
+
+def test_a_file_that_goes_before_the_thread_comes_to_it_is_no_failure() -> None:
+    leading, may_go_on = Leading(100), threading.Event()
+    leading.tasks.do(may_go_on.wait)
+    assert not leading.ahead.is_at_hand(FOLLOWER, 1, SENT_BYTES, leading.call)
+    leading.writer.remove_before(50)
+    leading.write(1)
+    assert not leading.disk.exists(leading.log.path(1))
+    may_go_on.set()
+    leading.thread.close()
+    leading.tasks.take_done()
+    assert leading.called == 1
