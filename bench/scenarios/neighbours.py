@@ -25,7 +25,7 @@ import stage
 from crowd import ERROR_BYTES, SILENCE_S_MAX, Crowd, data_reply_bytes, event_bytes, latencies_us, request
 from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.limits import CONNECTIONS_PER_ADDRESS_MAX
-from fastzk.testing.ensemble import Address
+from fastzk.testing.ensemble import Address, monitored, wait_for
 from fastzk.wire import frames, records
 from figures import Book, Condition, Figure
 from results import number
@@ -184,6 +184,8 @@ def flooding(flood: Flood, host: Address) -> Iterator[None]:
     finally:
         process.kill()
         process.join()
+    # They count against the address until the node has done with them, and the next flood needs all that it may have.
+    wait_for(lambda: int(monitored(host)["zk_num_alive_connections"]) <= 1, SILENCE_S_MAX, "the flood's connections to go")
 
 
 def _flood(flood: Flood, host: Address, told: Connection) -> None:
