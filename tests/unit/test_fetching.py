@@ -206,3 +206,13 @@ def test_a_leader_lets_go_of_a_snapshot_that_nobody_fetches_any_more() -> None:
     two.wait_for_disks()
     assert two.sharing.fetched() == []
     assert two.source.open_count == 0
+
+
+@pytest.mark.parametrize("ask", [Ask(NEWER, (1 << 64) - 1, CHUNK_BYTES), Ask(NEWER, 0, 0), Ask(77, 0, CHUNK_BYTES)])
+def test_who_asks_for_what_is_not_there_gets_an_empty_piece(ask: Ask) -> None:
+    two = Two()
+    two.sharing.on_message(OTHER, ask)
+    two.wait_for_disks()
+    assert two.on_way.pop() == Piece(ask.index, ask.offset, b"")
+    assert two.offer()
+    assert two.store.list() == [NEWER]
