@@ -220,7 +220,7 @@ MUTANTS = (
         5,
         "waits for what was lost on its way",
         "progress.py",
-        "self._inflight.clear()\n        self.inflight_bytes = 0",
+        "self._inflight.clear()\n        self.inflight_bytes = self.inflight_count = 0",
         "pass",
     ),
     Mutant(

@@ -526,3 +526,20 @@ def test_a_greater_node_that_cannot_win_itself_votes_for_a_lesser_one() -> None:
         if story.peers[2].role is Role.LEADER:
             break
     assert story.peers[2].role is Role.LEADER
+
+
+def test_very_many_small_ranges_go_to_a_follower_a_few_messages_at_a_time() -> None:
+    """A turn takes as long as it has ranges, however small they are."""
+    limits, missed = Limits(), 40_000
+    peer = new_leader()
+    for _ in range(missed):
+        peer.propose(1, bytes(200))
+    peer.ready()
+    index, turns = 1, []
+    while index < peer.last_index:
+        peer.step(AppendReply(2, 1, False, index, 0, 0, 0, True))
+        sent = [each for other, message in messages(peer) if other == 2 for each in message.ranges]
+        turns.append(len(sent))
+        index = sent[-1].last_index
+    assert sum(turns) == missed
+    assert limits.inflight_count_max <= max(turns) < limits.inflight_count_max + limits.append_bytes_max // 200

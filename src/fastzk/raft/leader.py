@@ -308,7 +308,7 @@ class Leader:
         append = make_append(self._node_id, self.epoch, previous_index, previous_epoch, ranges, committed_index, probe)
         outbox.append((other, append))
         if ranges:
-            progress.sent(last_index, size)
+            progress.sent(last_index, size, len(ranges))
 
     def _back_off(self, progress: Progress, refusal: AppendReply) -> None:
         """Goes back to the last place where the two logs may still agree, at once and not index by index."""

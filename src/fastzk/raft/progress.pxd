@@ -28,12 +28,13 @@ cdef class Progress:
     cdef long long _offered_before
     cdef list _inflight
     cdef public long long inflight_bytes
+    cdef public long long inflight_count
 
     cpdef probe(self, long long next_index)
-    cpdef sent(self, long long last_index, long long size)
+    cpdef sent(self, long long last_index, long long size, long long count)
     cpdef had(self, long long index, long long probe)
     cpdef bint may_have_committed(self, long long index, long long probe) except -1
     cpdef heard(self, long long tick, long long probe, bint is_sound)
 
-    @cython.locals(last_index="long long", size="long long", is_news=bint)
+    @cython.locals(last_index="long long", size="long long", count="long long", is_news=bint)
     cpdef bint accepted(self, long long index, long long probe, bint is_sound) except -1

@@ -56,14 +56,9 @@ class Progress:
         # Up to here it may commit by itself (Synced); and up to here that was so before the stream was interrupted, after which
         # its answers need not name all that it has.
         self.offered_index = self._offered_before = 0
-        # Last index and size of each unacknowledged Append of the stream, oldest first.
-        self._inflight: list[tuple[int, int]] = []
-        self.inflight_bytes = 0
-
-    @property
-    def inflight_count(self) -> int:
-        """Appends with ranges that are not acknowledged yet."""
-        return len(self._inflight)
+        # Last index, size and number of ranges of each unacknowledged Append of the stream, oldest first; and their sums.
+        self._inflight: list[tuple[int, int, int]] = []
+        self.inflight_bytes = self.inflight_count = 0
 
     def probe(self, next_index: int) -> None:
         """Forgets what is on its way and asks again from next_index on."""
@@ -72,17 +67,18 @@ class Progress:
         self._offered_before = self.offered_index
         self.next_index = max(next_index, self.match_index + 1)
         self._inflight.clear()
-        self.inflight_bytes = 0
+        self.inflight_bytes = self.inflight_count = 0
 
-    def sent(self, last_index: int, size: int) -> None:
-        """An Append with ranges up to last_index has left."""
+    def sent(self, last_index: int, size: int, count: int) -> None:
+        """An Append with so many ranges up to last_index has left."""
         if self.is_probing:
             self.is_paused = True
             return
         assert last_index >= self.next_index, f"{last_index} was sent before {self.next_index}"
         self.next_index = last_index + 1
-        self._inflight.append((last_index, size))
+        self._inflight.append((last_index, size, count))
         self.inflight_bytes += size
+        self.inflight_count += count
 
     def heard(self, tick: int, probe: int, is_sound: bool) -> None:
         """The peer has answered in this epoch."""
@@ -104,10 +100,11 @@ class Progress:
             self.is_probing = False
             self.is_paused = False
         while self._inflight:
-            last_index, size = self._inflight[0]
+            last_index, size, count = self._inflight[0]
             if last_index > index:
                 break
             self.inflight_bytes -= size
+            self.inflight_count -= count
             del self._inflight[0]
         if index > self.match_index:
             self.match_index = index
