@@ -11,7 +11,7 @@ Life of a batch here:
 Rules:
   * Nothing leaves before what it promises is on disk (Z2): what a vote or a new epoch brings is held back until that is saved; the
     consensus itself acknowledges only what the log thread has reported synced.
-  * No turn waits for the disk (disk_tasks.py): a node whose syncs take seconds hears, ticks and serves meanwhile.
+  * No turn waits for a write to the disk (disk_tasks.py): a node whose syncs take seconds hears, ticks and serves meanwhile.
   * Writes may be dropped at any point before they are in a block.  Their workers keep them, and send all that are unanswered
     again when a new round begins: with a new leader, or when something was lost on the way.  A repeat is harmless (Z10).
   * A failed write or sync of the log ends the process: it is never tried again, and nothing is acknowledged after it.

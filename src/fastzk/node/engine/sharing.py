@@ -13,6 +13,7 @@ import math
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
+from typing import NamedTuple
 
 from fastzk import limits
 from fastzk.node.engine.disk_tasks import DiskTasks
@@ -42,6 +43,13 @@ class _Fetch:
     is_whole: bool = False  # all of it was sent
 
 
+class _Due(NamedTuple):
+    """What a node is to get of a snapshot: the piece that it has asked for, else the offer."""
+
+    snapshot: int
+    ask: Ask | None = None
+
+
 class Sharing:
     """One node's; it has something to do while that leads."""
 
@@ -49,8 +57,7 @@ class Sharing:
         self._store = store
         self._send = send
         self._files = files
-        # What each node is to get, in the order of their turns: the offer of the snapshot of an index, or a piece.
-        self._due: dict[int, int | Ask] = {}
+        self._due: dict[int, _Due] = {}  # by node, in the order of their turns
         self._offered_ms: dict[int, int] = {}
         self._fetches: dict[int, _Fetch] = {}
         # Until when a snapshot is not offered: for ever, if it is damaged.
@@ -71,7 +78,7 @@ class Sharing:
                 del self._fetches[node_id]
         for node_id in behind:
             if node_id not in self._due and (index := self._to_offer(node_id)):
-                self._due[node_id], self._offered_ms[node_id] = index, now_ms
+                self._due[node_id], self._offered_ms[node_id] = _Due(index), now_ms
         self._go_on()
 
     def fetched(self) -> list[int]:
@@ -80,7 +87,7 @@ class Sharing:
 
     def on_message(self, sender: int, ask: Ask) -> None:
         """Somebody wants a piece, and no longer what he wanted before."""
-        self._due[sender] = ask
+        self._due[sender] = _Due(ask.index, ask)
         fetch = self._fetches.get(sender)
         if (fetch is None or fetch.index != ask.index) and ask.index in self._store.list():
             fetch = self._fetches[sender] = _Fetch(ask.index, self._now_ms)
@@ -115,9 +122,9 @@ class Sharing:
             self._is_at_work = True
             self._files.do(partial(self._close_all_but, self.fetched()), self._end)
 
-    def _answer(self, node_id: int, due: int | Ask, error: Exception | None) -> None:
+    def _answer(self, node_id: int, due: _Due, error: Exception | None) -> None:
         """The thread has done what it could for a node."""
-        index = due.index if isinstance(due, Ask) else due
+        index, ask = due
         upload, data = self._uploads.get(index), self._data if error is None else b""
         self._data = None
         if (fault := error or (upload.damage if upload is not None else None)) is not None:
@@ -126,8 +133,8 @@ class Sharing:
             del self._due[node_id]
             if data is None:
                 self._due[node_id] = due  # the others first
-        if isinstance(due, Ask):
-            self._send_piece(node_id, due, data, upload)
+        if ask is not None:
+            self._send_piece(node_id, ask, data, upload)
         elif upload is not None and error is None:
             self._send(node_id, Offer(index, upload.size, upload.identity))
         self._end(None)
@@ -162,17 +169,17 @@ class Sharing:
 
     # --- the thread's
 
-    def _read(self, due: int | Ask) -> None:
-        index = due.index if isinstance(due, Ask) else due
+    def _read(self, due: _Due) -> None:
+        index, ask = due
         if index not in self._uploads:
             self._uploads[index] = Upload(self._store, index)
         upload = self._uploads[index]
-        if not isinstance(due, Ask):
+        if ask is None:
             self._data = b""
             return
         try:
-            if upload.check_towards(due.offset):
-                self._data = upload.read(due.offset, due.size)
+            if upload.check_towards(ask.offset):
+                self._data = upload.read(ask.offset, ask.size)
         except OSError:
             self._uploads.pop(index).close()  # its check cannot go on
             raise
