@@ -162,7 +162,7 @@ def test_one_client_in_two_loops(native_hosts: tuple[str, str], clients: Clients
 
     async def go_on() -> None:
         with pytest.raises(RuntimeError, match="was started in another event loop"):  # which would not tell this one
-            await client.exists("/none")
+            await client.delete("/none", recursive=True)  # it always waits; a single request's answer may be there at once
         await client.start()
         async with asyncio.timeout(WAIT_S):
             assert await client.exists("/none") is None
