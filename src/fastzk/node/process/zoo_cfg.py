@@ -419,7 +419,7 @@ class _Reader:
             said: dict[str, Setting] = {}
             for name, end in _STORES.items():
                 setting = self._settings.get(f"{prefix}{name}")
-                if setting is None:
+                if setting is None or not setting.value:  # ZooKeeper, too, takes an empty one for none
                     continue
                 kind = self._kind(f"{prefix}{name.partition('.')[0]}")
                 former = said.setdefault(end, setting)
