@@ -17,7 +17,7 @@ class Limits:
     probe_bytes_max: int = 64 << 10
     # Sent to one follower and not acknowledged: the bandwidth-delay product of a long fast link, with room.
     inflight_bytes_max: int = 16 << 20
-    # The same in ranges: a turn that sends or takes them lasts by their number.  Two full Appends of single writes.
+    # The same in ranges: a turn that sends or takes them lasts by their number.  It lets two Appends of single writes go.
     inflight_count_max: int = 4096
     # Proposed and not committed: beyond it the leader refuses, or a lost quorum would fill its memory.
     uncommitted_bytes_max: int = 128 << 20
