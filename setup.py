@@ -15,6 +15,8 @@ FASTZK_BUILD chooses the mode (run `make clean` when changing it):
 
 import gc
 import os
+import platform
+import sysconfig
 from pathlib import Path
 
 from Cython.Build import cythonize
@@ -27,8 +29,11 @@ MODE = os.environ.get("FASTZK_BUILD", "release")
 # A container may see all cores of its host, and have memory for few compilers.
 JOBS = int(os.environ.get("FASTZK_BUILD_JOBS", min(os.cpu_count() or 1, 4)))
 WITH_TESTS = bool(os.environ.get("FASTZK_BUILD_TESTS"))
+# Where GCC knows a bound of a size it copies by `rep movs`, which is slower than the C library for a path or a znode.
+IS_GCC_ON_X86 = platform.machine() == "x86_64" and "gcc" in os.environ.get("CC", sysconfig.get_config_var("CC"))
+COPIES = ["-mstringop-strategy=libcall"] if IS_GCC_ON_X86 else []
 FLAGS = {
-    "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition"],
+    "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition", *COPIES],
     "debug": ["-Og", "-g3", "-DFZ_DEBUG=1"],
     "none": [],
     "asan": ["-O1", "-g3", "-DFZ_DEBUG=1", "-fsanitize=address,undefined", "-fno-omit-frame-pointer"],
@@ -59,7 +64,7 @@ def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
             ".".join(path.with_suffix("").parts[1:]),
             [str(path)],
             include_dirs=sorted({str(header.parent) for header in headers}),
-            depends=[str(header) for header in headers],
+            depends=["setup.py", *map(str, headers)],  # other flags are a reason to compile anew
             extra_compile_args=["-std=gnu11", *WARNINGS, *FLAGS[MODE], *flags],
             extra_link_args=["-fsanitize=address,undefined"] if MODE == "asan" else [],
         )
