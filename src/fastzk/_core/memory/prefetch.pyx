@@ -4,11 +4,12 @@ is asked for those of many requests at once, step by step, and has brought them 
 
 Rule: nothing here is believed, and nothing is answered: a place that is wrong by now has been fetched in vain."""
 
-from fastzk._core.memory.arena cimport arena_see, peek16, peek32, prefetch
+from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
 from fastzk._core.memory.layout cimport load_be32, ref_t, znode_t
 from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, path_hash, tag_of
 from libc.stdint cimport int32_t, uint16_t, uint32_t, uint64_t
+from libc.string cimport memcpy
 
 
 cdef enum:
@@ -64,6 +65,23 @@ cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries) noexce
                 count += 1
         entry = <const entry_t *>(<const char *>entry + entry.size)
     fetch(a, wanted, count)
+
+
+cdef void ahead_chains(arena_t *a, const ref_t *firsts, size_t count) noexcept nogil:
+    cdef ref_t refs[CHAINS_MAX]
+    cdef const znode_t *znode
+    cdef size_t i, left
+    memcpy(refs, firsts, count * sizeof(ref_t))
+    while count:
+        left = 0
+        for i in range(count):
+            refs[left] = refs[i]
+            left += refs[i] != 0
+        count = left
+        for i in range(count):
+            znode = <const znode_t *>arena_own(a, refs[i])
+            prefetch(&znode.hash_tag)               # of one znode in eight it lies on the next line
+            refs[i] = peek32(&znode.hash_next)      # a load that the compiler keeps
 
 
 cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:

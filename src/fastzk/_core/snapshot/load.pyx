@@ -4,7 +4,7 @@
 
 Theory of operation.  A znode's record says how many children it has, and its children follow it, so the parent of a record is
 the innermost znode that still lacks one.  How large the index and each child list will be is known before they are filled.  A
-chunk's znodes are made first and put into the index afterwards, so that the memory of their buckets is there in time.
+chunk's znodes are made first and put into the index afterwards, so that their buckets and chains can be fetched many at a time.
 
 Rule: nothing is believed.  Whatever the bytes say, the answer is an arena that is exactly what `state` says, or RecordDamaged.
 Rule: after an exception the arena is good for nothing, and may only be thrown away; it has no root, so nobody takes it
@@ -18,7 +18,7 @@ from fastzk._core.memory.arena cimport (
     arena_use_reserve, arena_write_begin, arena_write_end, highest_bit, prefetch)
 from fastzk._core.tree.digest cimport digest_put
 from fastzk._core.memory.layout cimport (
-    GRANULE, NULL_DATA, RESULTS_MAX, RULES_KNOWN, acl_t, arena_header_t, buffer_append, buffer_clear, buffer_free,
+    NULL_DATA, RESULTS_MAX, RULES_KNOWN, acl_t, arena_header_t, buffer_append, buffer_clear, buffer_free,
     child_list_t, ref_t, results_t, session_t, znode_t)
 from fastzk._core.apply.late_entries cimport (
     ENDED_MAX,
@@ -41,6 +41,7 @@ from fastzk._core.snapshot.records cimport (
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
+from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
 from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, names_begin, path_hash, tag_of
 from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
@@ -49,9 +50,7 @@ from libc.string cimport memcmp, memcpy, memset
 cdef enum:
     PATH_BYTES_MAX = 65535      # a znode's path_size has 16 bits
     VECTOR_BYTES_MAX = 1 << 24
-    PREFETCH_AHEAD = 8          # znodes, on their way into the index
     TIME_BITS = 48              # of time48_t
-    CHAIN_AT = 84               # in a znode: what a search along a chain looks at
     INDEX_LEVEL_FIRST = 3       # a new arena's
 
     # What a vector has been found to be.
@@ -465,15 +464,17 @@ cdef class SnapshotLoader:
         cdef ref_t *bucket
         cdef znode_t *znode
         cdef znode_t *other
-        cdef size_t i
+        cdef ref_t firsts[CHAINS_MAX]
+        cdef size_t i, k, ahead
         cdef ref_t ref
-        for i in range(min(count, <size_t>PREFETCH_AHEAD)):
-            prefetch(index + fresh[i].bucket)
         for i in range(count):
-            if i + 2 * PREFETCH_AHEAD < count:
-                prefetch(index + fresh[i + 2 * PREFETCH_AHEAD].bucket)
-            if i + PREFETCH_AHEAD < count:
-                prefetch(a.base + <uint64_t>index[fresh[i + PREFETCH_AHEAD].bucket] * GRANULE + CHAIN_AT)
+            if i % CHAINS_MAX == 0:
+                ahead = min(count - i, <size_t>CHAINS_MAX)
+                for k in range(ahead):
+                    firsts[k] = index[fresh[i + k].bucket]
+                ahead_chains(a, firsts, ahead)
+            if i + CHAINS_MAX < count:
+                prefetch(index + fresh[i + CHAINS_MAX].bucket)
             znode = <znode_t *>arena_change(a, fresh[i].ref, ZNODE_HEAD)
             bucket = arena_change_bucket(a, fresh[i].bucket)
             ref = bucket[0]

@@ -66,6 +66,7 @@ from fastzk._core.memory.layout cimport (
     store_be64,
     znode_t,
 )
+from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, data_free, data_store, large_copy
 from fastzk._core.tree.session_table cimport session_disown, session_find, session_own
 from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, TAG_SHIFT, ZNODE_HEAD, bucket_of, is_session_id, path_hash, tag_of
@@ -75,7 +76,6 @@ from libc.string cimport memcmp, memcpy, memset
 
 cdef enum:
     LIST_SHRINK_MIN = 60        # children; smaller lists are not worth shrinking
-    SPLITS_AHEAD = 32
     STAT_SIZE = 68              # as clients get it
 
 FZ_ASSERT(sizeof(acl_t) == ACL_HEAD and sizeof(child_list_t) == LIST_HEAD)
@@ -409,26 +409,12 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
     end[0][0] = 0
     end[1][0] = 0
     header.index_split += 1
-    if header.index_split % SPLITS_AHEAD == 0 and header.index_split < buckets:
-        fetch_chains(a, header.index_split, min(<uint64_t>SPLITS_AHEAD, buckets - header.index_split))
+    if header.index_split % CHAINS_MAX == 0 and header.index_split < buckets:
+        ahead_chains(a, <const ref_t *>(a.base + a.index_offset) + header.index_split,
+                     min(<uint64_t>CHAINS_MAX, buckets - header.index_split))
     if header.index_split == buckets:
         header.index_level += 1
         header.index_split = 0
-
-
-cdef void fetch_chains(arena_t *a, uint64_t bucket, uint64_t count) noexcept nogil:
-    """Walks the chains that are split next side by side: their znodes are old, and memory brings many in the time of one."""
-    cdef ref_t refs[SPLITS_AHEAD]
-    cdef uint64_t i, left
-    memcpy(refs, <const ref_t *>(a.base + a.index_offset) + bucket, count * sizeof(ref_t))
-    while count:
-        left = 0
-        for i in range(count):
-            refs[left] = refs[i]
-            left += refs[i] != 0
-        count = left
-        for i in range(count):
-            refs[i] = peek32(&(<const znode_t *>arena_own(a, refs[i])).hash_next)     # a load that the compiler keeps
 
 
 cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t hash) noexcept nogil:
