@@ -15,7 +15,7 @@ from fastzk.defs import OpCode
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
 from fastzk.storage.data_directory import RULES_NAME, DataDirectory
-from fastzk.testing.ensemble import Node, four_letter_word, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from former import SESSION_S, SNAPSHOT_ENTRIES, USER, fill
 from support.clients import native_client
 from support.command import fastzk
@@ -25,6 +25,7 @@ from support.run_logs import read_log
 FORMER = ("5bc7fca",)
 SNAPSHOT_VERSION = b"\2\0\0\0"  # behind the magic
 SEGMENT_MIB = 1
+IS_OPEN = "An upgrade is open"
 
 
 def make_former(node: Node) -> None:
@@ -51,6 +52,19 @@ def formats(node: Node) -> tuple[int, set[int]]:
 def are_open(nodes: GrowingEnsemble) -> set[bool]:
     """What they say of their upgrade."""
     return {"zk_upgrade_open\t1\n" in four_letter_word(node.zk, "mntr") for node in nodes.nodes}
+
+
+def status_of(home: Path, nodes: Ensemble) -> str:
+    return fastzk(home, "status", "--wait", "30", FASTZK_SERVERS=nodes.native_hosts).stdout
+
+
+@pytest.mark.process
+def test_a_new_ensemble_is_not_said_to_be_in_an_upgrade(tmp_path: Path, disk: Path) -> None:
+    """It goes by the first rules for a moment, and its nodes say so a little longer."""
+    with Ensemble(3, disk) as nodes:
+        told = status_of(tmp_path, nodes)
+    assert "leader" in told
+    assert IS_OPEN not in told
 
 
 @pytest.mark.process
@@ -85,7 +99,9 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
             nodes.restart(node)
             nodes.wait_all_serving()
         wait_for(lambda: are_open(nodes) == {True}, 30, "all nodes to say that the way back is open")
+        assert IS_OPEN in status_of(tmp_path, nodes)
         fastzk(tmp_path, "finalize", FASTZK_SERVERS=nodes.native_hosts, FASTZK_AUTH=f"digest:{SUPER}")
+        assert IS_OPEN not in status_of(tmp_path, nodes)
         wait_for(lambda: are_open(nodes) == {False}, 30, "all nodes to say that the upgrade is ended")
         client.set("/open", b"by new rules")
         assert nodes.nodes[0].stop() == 0

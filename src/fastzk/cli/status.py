@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 ANSWER_S_MAX = 2.0
 ANSWER_BYTES_MAX = 65536
 EVERY_S = 1.0
+# A new ensemble ends its upgrade by itself within a moment, and nodes bring what they count up to date twice a second.
+UPGRADE_LOOKS, UPGRADE_LOOK_S = 6, 0.2
 SERVING = ("leader", "follower", "standalone", "observer", "read-only")
 
 _GREETING = b"\xff"  # how ZeroMQ begins, which the native protocol goes over
@@ -60,6 +62,8 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
+    if is_whole and not connection.is_json and _is_upgrade_open(connection, nodes):
+        click.echo("An upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
     return 0 if is_whole else 1
 
 
@@ -180,7 +184,7 @@ def _ask(connection: Connection, addresses: Sequence[Address]) -> list[Node]:
 def _ask_one(tls: "Tls | None", address: Address) -> Node:
     text = str(address)
     try:
-        answer = _srvr(tls, address)
+        answer = _answer(tls, address, b"srvr")
         if not answer or answer.startswith(_GREETING):
             example = f"fastzk status {address.host}:PORT"
             return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
@@ -191,13 +195,29 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
         return Node(text, fault=f"does not answer: {error.strerror or error}")
 
 
-def _srvr(tls: "Tls | None", address: Address) -> bytes:
+def _is_upgrade_open(connection: Connection, nodes: Sequence[Node]) -> bool:
+    """Whether the node that decides says so, and goes on saying it.  One that is not reached, or does not tell `mntr`, does not."""
+    deciding = [node.node for node in nodes if node.role in ("leader", "standalone") and node.connections is not None]
+    if not deciding:
+        return False
+    tls, address = connection.place.tls_client(), parse_hosts(deciding)[0][0]
+    for look in range(UPGRADE_LOOKS):
+        time.sleep(UPGRADE_LOOK_S if look else 0)
+        try:
+            if b"zk_upgrade_open\t1" not in _answer(tls, address, b"mntr").splitlines():
+                return False
+        except OSError:
+            return False
+    return True
+
+
+def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:
     answer = b""
     with ExitStack() as opened:
         stream = opened.enter_context(socket.create_connection(address, timeout=ANSWER_S_MAX))
         if tls is not None:
             stream = opened.enter_context(tls.context().wrap_socket(stream, server_hostname=address.host))
-        stream.sendall(b"srvr")
+        stream.sendall(word)
         while len(answer) < ANSWER_BYTES_MAX and not answer.startswith(_GREETING) and (part := stream.recv(4096)):
             answer += part
     return answer
