@@ -81,6 +81,16 @@ def table_of(series: Sequence[Series]) -> dict[str, Any]:
     }
 
 
+def disturbance_of(results: Results, scenario: str) -> str:
+    """What the host took during a scenario, if that was too much in the whole or in one of its turns."""
+    whole = results.runs[scenario].stolen_percent
+    if whole > STOLEN_PERCENT_MAX:
+        return f"{scenario} {whole:.0f} %"
+    turns = [value for series in results.find(scenario, measure="stolen_percent") for value in series.values]
+    disturbed = sum(value > STOLEN_PERCENT_MAX for value in turns)
+    return f"{scenario} up to {max(turns):.0f} % in {disturbed} of {len(turns)} turns" if disturbed else ""
+
+
 def content(results: Results) -> dict[str, Any]:
     """What both templates show."""
     rows = [judge(goal, results) for goal in GOALS]
@@ -109,9 +119,7 @@ def content(results: Results) -> dict[str, Any]:
         "commits": {run.commit: sorted(name for name in runs if runs[name].commit == run.commit) for run in runs.values()},
         "small": sorted(name for name, run in runs.items() if run.scale != 1.0),
         "broken": sorted(name for name, run in runs.items() if not run.is_whole),
-        "disturbed": [
-            f"{name} {run.stolen_percent:.0f} %" for name, run in sorted(runs.items()) if run.stolen_percent > STOLEN_PERCENT_MAX
-        ],
+        "disturbed": [told for name in sorted(runs) if (told := disturbance_of(results, name))],
         "tables": {name: table_of(found) for name in results.scenarios if (found := results.find(name))},
     }
 

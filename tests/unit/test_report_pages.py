@@ -164,6 +164,20 @@ def test_what_was_small_failed_or_is_missing_is_told(tmp_path: Path, capsys: pyt
     assert "WARNING: no figure for a goal: " + GOALS[0].what in capsys.readouterr().err
 
 
+def test_turns_that_were_disturbed_are_told_though_their_scenario_was_quiet_in_the_whole(tmp_path: Path) -> None:
+    path = tmp_path / "figures.jsonl"
+    about: dict[str, Condition] = {"commit": "c0ffee", "scale": 1.0}
+    with Book(path) as book:
+        for scenario, stolen in (("versus", (0.5, 26.2, 12.0, 10.0)), ("floors", (9.0, 0.0))):
+            book.note(Figure("run", scenario, "begun", 0.0, "s", about))
+            for turn, percent in enumerate(stolen, 1):
+                book.note(Figure(scenario, "fastzk", "stolen_percent", percent, "%", {"op": "other"}, turn))
+            book.note(Figure("run", scenario, "took_s", 3.0, "s", about | {"stolen_percent": 4.1}))
+    found = made(path, tmp_path)
+    for page in (found.html, found.markdown):
+        assert "to other machines: versus up to 26 % in 2 of 4 turns." in page
+
+
 def test_a_line_that_is_no_figure_is_told(book: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines, torn = book.read_text().splitlines(), tmp_path / "torn.jsonl"
     torn.write_text("\n".join([*lines[:3], lines[3][: len(lines[3]) // 2], *lines[4:]]) + "\n")
