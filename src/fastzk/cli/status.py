@@ -62,7 +62,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
-    if is_whole and not connection.is_json and _is_upgrade_open(connection, nodes):
+    if not connection.is_json and _is_upgrade_open(connection, nodes):
         click.echo("An upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
     return 0 if is_whole else 1
 
@@ -119,7 +119,7 @@ def _look(connection: Connection, asked: Sequence[Address]) -> list[Node]:
 
 
 def _asked(connection: Connection, named: Sequence[str], *, is_told: bool = False) -> Sequence[Address]:
-    """Those to ask; none when the one in use stands alone and does not say where.  is_told: that no server serves, if so."""
+    """Those to ask; none when the one in use stands alone and does not say where.  is_told: that no server names them, if so."""
     if named:
         return parse_hosts(named, TLS_PORT if connection.place.is_tls else ZOOKEEPER_PORT, ZOOKEEPER_SCHEMES)[0]
     place = connection.place
@@ -130,7 +130,7 @@ def _asked(connection: Connection, named: Sequence[str], *, is_told: bool = Fals
         return parse_hosts(members, ZOOKEEPER_PORT)[0] if members else ()
     except (ClientTimeoutError, ConnectionLoss):
         if not is_told:
-            click.echo("fastzk: no server serves, so only those that were named are asked", err=True)
+            click.echo("fastzk: no server tells who the members are, so only those that were named are asked", err=True)
         return place.hosts()[0]
 
 
@@ -196,19 +196,27 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
 
 
 def _is_upgrade_open(connection: Connection, nodes: Sequence[Node]) -> bool:
-    """Whether the node that decides says so, and goes on saying it.  One that is not reached, or does not tell `mntr`, does not."""
-    deciding = [node.node for node in nodes if node.role in ("leader", "standalone") and node.connections is not None]
-    if not deciding:
-        return False
-    tls, address = connection.place.tls_client(), parse_hosts(deciding)[0][0]
+    """Whether they say so, and go on saying it."""
+    tls = connection.place.tls_client()
+    serving = [node for node in nodes if node.role in SERVING and node.connections is not None]
+    addresses = [parse_hosts(node.node)[0][0] for node in sorted(serving, key=lambda node: node.role != "leader")]
     for look in range(UPGRADE_LOOKS):
         time.sleep(UPGRADE_LOOK_S if look else 0)
-        try:
-            if b"zk_upgrade_open\t1" not in _answer(tls, address, b"mntr").splitlines():
-                return False
-        except OSError:
+        if not _say_open(tls, addresses):
             return False
     return True
+
+
+def _say_open(tls: "Tls | None", addresses: Sequence[Address]) -> bool:
+    """What the first one says that tells: one of an older version does not, nor one that is not to answer `mntr`."""
+    for address in addresses:
+        try:
+            lines = _answer(tls, address, b"mntr").splitlines()
+        except OSError:
+            continue  # it has gone since it said how it is
+        if told := [line for line in lines if line.startswith(b"zk_upgrade_open\t")]:
+            return told[0].endswith(b"1")
+    return False
 
 
 def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:
