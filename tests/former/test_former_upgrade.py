@@ -5,6 +5,8 @@ the nodes are started anew one after the other, and then each entry in their log
 names beside this file, and each file of its format.  `make upgrade` has that version itself, which takes minutes to build."""
 
 import json
+import os
+import signal
 from contextlib import suppress
 from pathlib import Path
 
@@ -113,3 +115,22 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
             return all(formats(node)[0] == 3 and 2 in formats(node)[1] for node in nodes.nodes)
 
         wait_for(have_stamps, 30, "segments of version 2 on all nodes")
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("ending", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "hanging"])
+def test_an_upgrade_is_not_ended_right_after_a_member_has_gone(tmp_path: Path, disk: Path, ending: int) -> None:
+    """It may be on its way back to the former version, whatever it has said a moment ago."""
+    nodes = GrowingEnsemble(3, disk)
+    for node in nodes.nodes:
+        make_former(node)
+    with nodes:
+        leader, (gone, other) = nodes.leader(), nodes.followers()
+        wait_for(lambda: "all members are of this version" in leader.log_tail(), 30, "the leader to hear all")
+        os.kill(gone.engine_pid(), ending)
+        refused = fastzk(tmp_path, "finalize", code=1, FASTZK_SERVERS=leader.native_host, FASTZK_AUTH=f"digest:{SUPER}")
+        assert "nothing is changed: a member does not answer" in refused.stderr
+        assert f"`fastzk finalize` finds members {gone.number} of an older version, or silent" in leader.log_tail()
+        # Of a follower alone, and beside one that does not answer.
+        assert IS_OPEN in fastzk(tmp_path, "status", *["{}:{}".format(*node.zk) for node in (gone, other)], code=1).stdout
+        gone.kill9()

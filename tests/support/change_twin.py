@@ -47,6 +47,7 @@ class ChangeTwin:
     pending: list[bytes] = field(default_factory=list)
     # Members of an older version, and whether the newest rules hold.
     lacking: list[int] = field(default_factory=list)
+    heard_since_ms: int = -1
     is_final: bool = False
 
     @property
@@ -88,7 +89,8 @@ class ChangeTwin:
         self.members = members
         return True
 
-    def finalize(self, now_ms: int) -> list[int]:
+    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
+        self.heard_since_ms = since_ms
         self.is_final = self.is_final or not self.lacking
         return self.lacking
 

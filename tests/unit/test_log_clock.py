@@ -147,7 +147,7 @@ def test_rules_hold_once_every_member_knows_them() -> None:
     links.said.clear()
     assert common.tick(NOW + 9 * ASK_MS, WALL + 9 * ASK_MS, membership) == []
     assert links.said == [], "all is settled"
-    assert common.lacking(membership, NOW + 9 * ASK_MS) == [], "who is not asked any more has not gone back"
+    assert common.lacking(membership, NOW + 9 * ASK_MS, NOW + 9 * ASK_MS) == [], "who is not asked any more has not gone back"
 
 
 def test_a_node_that_is_alone_asks_nobody() -> None:
@@ -162,15 +162,17 @@ def test_a_node_that_is_alone_asks_nobody() -> None:
 def test_where_data_is_older_than_the_rules_the_operator_decides() -> None:
     arena = Arena.create(bytearray(1 << 20))
     format_tree(arena)
-    settings = AgreedSettings(1, Machine(arena, 1), 0, Links())
+    links = Links()
+    settings = AgreedSettings(1, Machine(arena, 1), 0, links)
     membership = Membership((1, 2), (3,))
     settings.clock.follow(WALL, NOW)
-    assert settings.lacking(membership, NOW) == [2, 3]
+    assert settings.lacking(membership, NOW, NOW) == [2, 3]
     settings.on_message(2, Clock(WALL, RULES, 0), NOW, WALL)
     settings.on_message(3, Clock(WALL, RULES, RULES), NOW, WALL)
-    assert settings.lacking(membership, NOW) == []
+    assert settings.lacking(membership, NOW + 1, NOW) == []
+    assert links.said == [(0, Clock())], "they are asked at once, and once"
     assert settings.tick(NOW + ASK_MS, WALL + ASK_MS, membership) == [], "node 2 may go back to the version that made its data"
-    assert settings.lacking(membership, NOW + 9 * ASK_MS) == [2, 3], "by now they may have gone back"
+    assert settings.lacking(membership, NOW + ASK_MS, NOW + 1) == [2, 3], "by now they may have gone back"
 
 
 def test_who_is_asked_answers_with_his_clock() -> None:

@@ -183,9 +183,13 @@ def test_one_that_comes_nearer_gets_its_time() -> None:
 def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     story = Story(is_enabled=False)
     story.twin.lacking = [3]
+    story.step()
+    story.step(10 * limits.TRANSFER_MS_MAX)
     story.ask(body([FINALIZE]))
+    asked_ms = story.twin.heard_since_ms
     story.step(limits.TRANSFER_MS_MAX - 1)
-    assert not story.driver.is_idle, "a new leader has not heard everybody yet"
+    assert not story.driver.is_idle, "the members have time to answer, however long it has led"
+    assert story.twin.heard_since_ms == asked_ms
     story.step(1)
     story.commit()
     assert (story.twin.answers, story.twin.is_final) == ([(7, ErrorCode.NEW_CONFIG_NO_QUORUM)], False)
@@ -197,6 +201,7 @@ def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     story.ask(body([FINALIZE]), session_id=9)
     story.commit()
     assert (story.twin.answers[-1], story.twin.is_final) == ((9, ErrorCode.OK), True)
+    assert story.twin.heard_since_ms >= asked_ms + limits.TRANSFER_MS_MAX, "each request needs answers of its own"
     assert story.steps == [], "it changes no members"
 
 

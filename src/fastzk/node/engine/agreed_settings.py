@@ -4,8 +4,8 @@
             has the new time
     rules   a version that judges entries otherwise than the one before does so from an OpCode.RULES on (_core/memory/layout.h).
             So nodes of two versions agree, and an old log replays as it did.  No older version can go on behind it: so it is
-            proposed when the operator says so (finalize()) and every member knows these rules.  Where no member's data is older
-            than they are there is no way back to be kept open, and nobody is asked
+            proposed when the operator says so (finalize()) and every member has said since then that it knows these rules.  Where
+            no member's data is older than they are there is no way back to be kept open, and nobody is asked
 
 For both the leader asks the others (wire/clock_messages.py) once in ASK_MS, and only while something is to be settled.
 Founders tell each other unasked: they have all been heard before anybody leads, and one of them may never be again."""
@@ -71,12 +71,11 @@ class AgreedSettings:
         """This node leads, and has applied all that was before."""
         are_settled = self._machine.rules >= RULES
         is_doubtful = not are_settled or self.clock.is_doubtful(now_ms, wall_ms)
-        if is_doubtful and now_ms - self._asked_ms >= ASK_MS and membership.ids != (self._node_id,):
-            self._asked_ms = now_ms
-            self._nodes.send_all(Clock())
+        if is_doubtful and now_ms - self._asked_ms >= ASK_MS:
+            self._ask(membership, now_ms)
         if now_ms - self._proposed_ms < ASK_MS:
             return []  # what was proposed may be under way
-        if not are_settled and not self.lacking(membership, now_ms):
+        if not are_settled and not self._lacking(membership, now_ms - HEARD_MS):
             others = [self._heard[each][0].first_rules for each in membership.ids if each != self._node_id]
             if min([self._first_rules, *others]) >= RULES:
                 self._proposed_ms = now_ms
@@ -87,14 +86,26 @@ class AgreedSettings:
         # Versions that know no rules take a change for older than its clock when that has fallen.
         return self._set_clock(now_ms, wall_ms, membership, may_fall=self._machine.rules > 0)
 
-    def lacking(self, membership: Membership, now_ms: int) -> list[int]:
-        """The members that do not say, or have not said of late, that they know the newest rules; none once these hold."""
+    def _ask(self, membership: Membership, now_ms: int) -> None:
+        if membership.ids != (self._node_id,):
+            self._asked_ms = now_ms
+            self._nodes.send_all(Clock())
+
+    def lacking(self, membership: Membership, now_ms: int, since_ms: int) -> list[int]:
+        """The members that have not said since then that they know the newest rules; none once these hold.  They are asked.
+
+        An earlier answer does not count: who gave it may have been stopped since, to go back."""
         if self._machine.rules >= RULES:
-            return []  # nobody is asked any more
+            return []
+        if self._asked_ms < since_ms:
+            self._ask(membership, now_ms)
+        return self._lacking(membership, since_ms)
+
+    def _lacking(self, membership: Membership, since_ms: int) -> list[int]:
         others = [each for each in membership.ids if each != self._node_id]
         unheard = (Clock(), 0)
         heard = {each: self._heard.get(each, unheard) for each in others}
-        return [each for each in others if heard[each][0].rules < RULES or now_ms - heard[each][1] > HEARD_MS]
+        return [each for each in others if heard[each][0].rules < RULES or heard[each][1] < since_ms]
 
     def finalize(self) -> bytes:
         """The entry from which on the newest rules hold."""

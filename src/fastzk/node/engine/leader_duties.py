@@ -177,8 +177,8 @@ class LeaderDuties:
         self._proposing.drop(OpCode.CONFIG)
         return True
 
-    def finalize(self, now_ms: int) -> list[int]:
-        lacking = self._agreed_settings.lacking(self._peer.membership, now_ms)
+    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
+        lacking = self._agreed_settings.lacking(self._peer.membership, now_ms, since_ms)
         if not lacking and self._machine.rules < RULES:
             self.propose(self._agreed_settings.finalize())
         return lacking

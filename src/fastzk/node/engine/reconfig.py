@@ -88,8 +88,8 @@ class Ensemble(Protocol):
     def propose_members(self, members: Members, entries: Sequence[bytes]) -> bool:
         """Logs [OpCode.MEMBERS] and these entries as one block of kind 1.  False: not now, and nothing is done."""
 
-    def finalize(self, now_ms: int) -> list[int]:
-        """Has the newest rules hold; gives the members that do not know them, because of whom nothing is done."""
+    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
+        """Has the newest rules hold; gives the members that have not said since then that they know them: then nothing is done."""
 
     def propose(self, entry: bytes) -> None:
         """Logs an entry with the next batch."""
@@ -129,6 +129,8 @@ class ReconfigDriver:
         # The epoch that all else belongs to, and when it was first looked at; below 0 before that.
         self._epoch = -1
         self._since_ms = -1
+        # The last request to end an upgrade, and when it was first judged.
+        self._finalizing: tuple[Entry | None, int] = (None, 0)
         # Requests that are not judged yet, and the index up to which must be applied first.
         self._waiting: list[tuple[Entry, int]] = []
         # Who waits for the change under way, nobody if its leader did not know; and what was asked for, empty of a change that
@@ -232,11 +234,14 @@ class ReconfigDriver:
     def _finalize(self, entry: Entry, now_ms: int, *, is_allowed: bool) -> None:
         if not is_allowed:
             raise ReconfigError(ErrorCode.NO_AUTH, "it may not write /zookeeper/config")
-        if lacking := self._ensemble.finalize(now_ms):
-            if now_ms - self._since_ms < limits.TRANSFER_MS_MAX:
+        if self._finalizing[0] != entry:
+            self._finalizing = entry, now_ms
+        since_ms = self._finalizing[1]
+        if lacking := self._ensemble.finalize(now_ms, since_ms):
+            if now_ms - since_ms < limits.TRANSFER_MS_MAX:
                 raise _TooEarly
-            numbers = ", ".join(map(str, lacking))
-            raise ReconfigError(ErrorCode.NEW_CONFIG_NO_QUORUM, f"members {numbers} are of an older version, or do not answer")
+            why = f"`fastzk finalize` finds members {', '.join(map(str, lacking))} of an older version, or silent"
+            raise ReconfigError(ErrorCode.NEW_CONFIG_NO_QUORUM, why)
         self._ensemble.propose(_answer(_asker(entry), ErrorCode.OK))
         self._ask_again(entry.node_id)
 
