@@ -5,7 +5,8 @@ node             role      zxid         behind  connections  latency ms  znodes
 127.0.0.1:2182   does not answer: Connection refused
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
-its port of ZooKeeper's protocol is; of that one this tells what a client sees."""
+its port of ZooKeeper's protocol is; of that one this tells what a client sees.
+Whether an upgrade is open `status` has from `mntr`."""
 
 import socket
 import time

@@ -1,8 +1,10 @@
 """Requests come in batches: a client that pipelines has many reads in one buffer, a block holds many writes.  Each looks at four
 places of memory, one after the other, that no cache may hold: the index's bucket, the znode, its path, its data.  Here the memory
-is asked for those of many requests at once, step by step, and has brought them when they are served.
+is asked for those of many requests at once, step by step, and has brought them when they are served.  So are the chains of the
+index that its writer is about to split, or to put a snapshot's znodes into.
 
-Rule: nothing here is believed, and nothing is answered: a place that is wrong by now has been fetched in vain."""
+Rule: nothing is answered here, and a request's places are not believed: one that is wrong by now has been fetched in vain.
+Rule: ahead_chains() believes what it reads, and is the writer's alone."""
 
 from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
