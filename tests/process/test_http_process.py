@@ -106,6 +106,25 @@ def test_the_probes_of_a_chart_are_content(alone: Site) -> None:
         assert subprocess.run(["bash", "-o", "pipefail", "-ec", probe], capture_output=True, timeout=SECONDS).returncode == 0, probe
 
 
+def test_a_new_node_that_waits_for_the_others_is_not_in_an_upgrade(tmp_path: Path) -> None:
+    ensemble, ports = Ensemble(3, tmp_path), free_ports(1)
+    node, waiting = ensemble.node(1), Site(ensemble, ports)
+    node.command += ["--admin", f"127.0.0.1:{ports[0]}"]
+
+    def once_told() -> dict[str, float]:
+        try:
+            metrics = waiting.metrics(1)
+        except urllib.error.URLError:
+            return {}
+        return metrics if metrics.get("fastzk_rejoining") else {}
+
+    node.start()
+    try:
+        assert wait_for(once_told, SECONDS, "its engine to tell how it is")["fastzk_upgrade_open"] == 0
+    finally:
+        node.kill9()
+
+
 def test_each_page_leads_on_and_one_that_is_not_there_says_what_is(alone: Site) -> None:
     assert alone.get(1, "/health/live") == (200, "live\n")
     ready = 200, "ready: standalone\n"

@@ -11,7 +11,6 @@ import time
 from collections import deque
 from collections.abc import Iterable, Iterator
 
-from fastzk._core.apply.machine import RULES
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
 from fastzk.node.admin.counter_page import StatsPage
@@ -85,10 +84,10 @@ class EngineStatus:
         certificate_days: int = 0,
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
-        rules: int = RULES,
+        is_upgrade_open: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were; `rules` those that hold."""
+        did not count when they were."""
         self._ticks += 1
         close = set(heard) & set(peer.streaming())
         voters = set(filter(peer.membership.has_voter, close))
@@ -120,7 +119,7 @@ class EngineStatus:
             "peer_certificate_days": certificate_days,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
-            "upgrade_open": int(rules < RULES),
+            "upgrade_open": int(is_upgrade_open),
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,
         }

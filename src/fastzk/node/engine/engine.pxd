@@ -27,6 +27,7 @@ cdef class Engine:
     cdef LinkedNodes _nodes
     cdef object _tells
     cdef NodeCore _core
+    cdef object _upgrade
     cdef object _huge_pages
     cdef object _empty_pages
     cdef long long _ticks

@@ -19,6 +19,7 @@ from fastzk import limits
 from fastzk._core.memory.arena import Arena
 from fastzk.config import Address
 from fastzk.node.admin.engine_status import EngineStatus
+from fastzk.node.admin.upgrade import Upgrade, is_upgraded
 from fastzk.node.engine.core import NodeCore
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.setup import EngineSetup
@@ -154,6 +155,7 @@ class Engine:
             spare_cores=setup.spare_cores,
         )
         self._core = NodeCore(config, arena, world, _monotonic_ms())
+        self._upgrade = Upgrade(is_open=is_upgraded(world.disk, str(config.data_dir), config.node_id, setup.uid))
         self._huge_pages = HugePages(region, arena)
         self._empty_pages = EmptyPages(region, arena)
         self._ticks = 0
@@ -232,6 +234,10 @@ class Engine:
 
     def _on_tick(self) -> None:
         self._ticks += 1
+        was_open = self._upgrade.is_open
+        self._upgrade.look(self._core.machine.rules, self._waiter.now_ms, is_serving=self._is_serving())
+        if self._upgrade.is_open != was_open:  # who has ended it may look at once
+            self._publish()
         if self._ticks % limits.TEND_TICKS == 0:
             self._publish()
             self._huge_pages.tend()
@@ -243,15 +249,17 @@ class Engine:
 
     def _publish(self) -> None:
         core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
-        unsound, rules = core.rejoining.unsound(), core.machine.rules
-        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, unsound, rules)
+        unsound, is_open = core.rejoining.unsound(), self._upgrade.is_open
+        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, unsound, is_open)
         self._has_said_sound = core.peer.is_sound
+
+    def _is_serving(self) -> bool:
+        status = self._core.worker_updates.status
+        return status is not None and status.is_serving
 
     def _tell_load(self) -> None:
         """Tells the other nodes how many clients are here, and that no more are wanted when this one is to end."""
-        status = self._core.worker_updates.status
-        is_serving = status is not None and status.is_serving and not self._is_leaving
-        load = self._tells.loads.look(self._nodes.heard(), is_serving=is_serving)
+        load = self._tells.loads.look(self._nodes.heard(), is_serving=self._is_serving() and not self._is_leaving)
         if load is not None:
             self._nodes.send_all(load)
 
