@@ -6,6 +6,7 @@ names beside this file, and each file of its format.  `make upgrade` has that ve
 
 import json
 import os
+import shutil
 import signal
 from contextlib import suppress
 from pathlib import Path
@@ -51,7 +52,7 @@ def formats(node: Node) -> tuple[int, set[int]]:
     return int((node.data_dir / "identity").read_text().split()[1]), versions
 
 
-def are_open(nodes: GrowingEnsemble) -> set[bool]:
+def are_open(nodes: Ensemble) -> set[bool]:
     """What they say of their upgrade."""
     return {"zk_upgrade_open\t1\n" in four_letter_word(node.zk, "mntr") for node in nodes.nodes}
 
@@ -60,13 +61,34 @@ def status_of(home: Path, nodes: Ensemble) -> str:
     return fastzk(home, "status", "--wait", "30", FASTZK_SERVERS=nodes.native_hosts).stdout
 
 
+def upgrades_of(home: Path, nodes: Ensemble) -> list[str]:
+    return [node["upgrade"] for node in json.loads(fastzk(home, "-o", "json", "status", nodes.zk_hosts).stdout)]
+
+
 @pytest.mark.process
 def test_a_new_ensemble_is_not_said_to_be_in_an_upgrade(tmp_path: Path, disk: Path) -> None:
-    """It goes by the first rules for a moment, and its nodes say so a little longer."""
+    """It goes by the first rules for a moment."""
     with Ensemble(3, disk) as nodes:
+        assert are_open(nodes) == {False}
         told = status_of(tmp_path, nodes)
-    assert "leader" in told
-    assert IS_OPEN not in told
+        assert "leader" in told
+        assert IS_OPEN not in told
+        assert upgrades_of(tmp_path, nodes) == ["ended"] * 3
+
+
+@pytest.mark.process
+def test_a_new_disk_among_upgraded_nodes_does_not_hide_the_upgrade(tmp_path: Path, disk: Path) -> None:
+    nodes = GrowingEnsemble(3, disk)
+    for node in nodes.nodes:
+        make_former(node)
+    with nodes:
+        assert upgrades_of(tmp_path, nodes) == ["open"] * 3
+        new = nodes.followers()[0]
+        new.kill9()
+        shutil.rmtree(new.data_dir)
+        nodes.restart(new)
+        assert IS_OPEN in status_of(tmp_path, nodes)
+        wait_for(lambda: are_open(nodes) == {True}, 30, "the new one to find out")
 
 
 @pytest.mark.process

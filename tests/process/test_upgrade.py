@@ -17,6 +17,7 @@ from fastzk import Client
 from fastzk.node.engine.agreed_settings import ASK_MS
 from fastzk.testing.ensemble import Ensemble, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
+from support.command import fastzk
 from support.day import TLS, VENV, Day, Writer
 from support.machines import Machines, own_network
 from support.runbook import ADMIN
@@ -100,6 +101,13 @@ def test_a_node_of_a_former_version_has_nothing_to_complain_of_under_a_new_leade
             client.set("/led", b"by a new node")
         assert old.mode() == "follower"
         assert "dropped a message" not in old.log_path.read_text()[said:]
+
+
+@pytest.mark.parametrize("former_count", [1, 2])
+def test_status_names_the_nodes_that_are_still_of_the_former_version(former: Path, disk: Path, former_count: int) -> None:
+    with mixed(former, disk, former_count) as ensemble:
+        line = "Still of the former version: " + ", ".join(node.zk_host for node in ensemble.nodes[:former_count])
+        wait_for(lambda: line in fastzk(disk, "status", ensemble.zk_hosts).stdout.splitlines(), 30, "status to name them")
 
 
 @pytest.mark.parametrize("former_count", [1, 2])

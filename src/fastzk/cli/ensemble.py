@@ -225,7 +225,7 @@ def finalize(connection: Connection) -> None:
     except BadArgumentsError:
         raise click.ClickException(f"{connection.server} has a leader of an older version: upgrade every node first") from None
     except NewConfigNoQuorumError:
-        text = "a member does not answer, or is of an older version; its number stands in the leader's log"
+        text = "a member does not answer, or is of an older version; `fastzk status` shows which, as does the leader's log"
         raise click.ClickException(f"nothing is changed: {text}") from None
     connection.say({"finalized": True}, "all members go by this version's rules from now on")
 

@@ -6,7 +6,7 @@ node             role      zxid         behind  connections  latency ms  znodes
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
-Whether an upgrade is open `status` has from `mntr`."""
+How far an upgrade is they have from `mntr`."""
 
 import socket
 import time
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 ANSWER_S_MAX = 2.0
 ANSWER_BYTES_MAX = 65536
 EVERY_S = 1.0
-# A new ensemble ends its upgrade by itself within a moment, and nodes bring what they count up to date twice a second.
-UPGRADE_LOOKS, UPGRADE_LOOK_S = 6, 0.2
 SERVING = ("leader", "follower", "standalone", "observer", "read-only")
+# Of Node.upgrade: a former version can come back; none can; the node is of one that knows no end of an upgrade.
+OPEN, ENDED, FORMER = "open", "ended", "former"
 
 _GREETING = b"\xff"  # how ZeroMQ begins, which the native protocol goes over
 
@@ -48,6 +48,7 @@ class Node(NamedTuple):
     znodes: int = 0
     fault: str = ""
     is_rejoining: bool = False  # it serves, and does not count for a majority yet
+    upgrade: str = ""  # empty: it does not tell
 
 
 @click.command()
@@ -63,8 +64,6 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
-    if not connection.is_json and _is_upgrade_open(connection, nodes):
-        click.echo("An upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
     return 0 if is_whole else 1
 
 
@@ -189,35 +188,24 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
         if not answer or answer.startswith(_GREETING):
             example = f"fastzk status {address.host}:PORT"
             return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
-        return _parsed(text, answer.decode(errors="replace"))
+        node = _parsed(text, answer.decode(errors="replace"))
+        return node._replace(upgrade=_upgrade_of(tls, address)) if node.role and b"-fastzk-" in answer else node
     except OSError as error:
         if tls is not None and tls.is_refused(error):
             return Node(text, fault=tls.explain(error))
         return Node(text, fault=f"does not answer: {error.strerror or error}")
 
 
-def _is_upgrade_open(connection: Connection, nodes: Sequence[Node]) -> bool:
-    """Whether they say so, and go on saying it."""
-    tls = connection.place.tls_client()
-    serving = [node for node in nodes if node.role in SERVING and node.connections is not None]
-    addresses = [parse_hosts(node.node)[0][0] for node in sorted(serving, key=lambda node: node.role != "leader")]
-    for look in range(UPGRADE_LOOKS):
-        time.sleep(UPGRADE_LOOK_S if look else 0)
-        if not _say_open(tls, addresses):
-            return False
-    return True
-
-
-def _say_open(tls: "Tls | None", addresses: Sequence[Address]) -> bool:
-    """What the first one says that tells: one of an older version does not, nor one that is not to answer `mntr`."""
-    for address in addresses:
-        try:
-            lines = _answer(tls, address, b"mntr").splitlines()
-        except OSError:
-            continue  # it has gone since it said how it is
-        if told := [line for line in lines if line.startswith(b"zk_upgrade_open\t")]:
-            return told[0].endswith(b"1")
-    return False
+def _upgrade_of(tls: "Tls | None", address: Address) -> str:
+    """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
+    try:
+        lines = _answer(tls, address, b"mntr").decode(errors="replace").splitlines()
+    except OSError:
+        return ""  # it has gone since it said how it is
+    said = dict(line.split("\t", 1) for line in lines if "\t" in line)
+    if "zk_upgrade_open" not in said:
+        return FORMER if said else ""
+    return OPEN if said["zk_upgrade_open"] == "1" else ENDED
 
 
 def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:
@@ -266,3 +254,13 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
         connections = "-" if node.connections is None else node.connections
         row = f"{node.zxid:<#{zxid_width}x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
         click.echo(f"{node.node:{width}}  {role}  {row}")
+    if _is_upgrade_open(nodes):
+        click.echo("\nAn upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
+        if former := [node.node for node in nodes if node.upgrade == FORMER]:
+            click.echo(f"Still of the former version: {', '.join(former)}")
+
+
+def _is_upgrade_open(nodes: Sequence[Node]) -> bool:
+    """A follower may not have heard yet that it was ended."""
+    told = [node for node in nodes if node.upgrade in (OPEN, ENDED)]
+    return any(node.upgrade == OPEN for node in [node for node in told if node.role == "leader"] or told)
