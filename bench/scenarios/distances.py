@@ -1,7 +1,8 @@
 """fastzk beside Apache ZooKeeper where nodes are far from each other: latency, throughput, and the loss of a leader.
 
 Three nodes of each, every one on a host of its own (a network namespace), in turns.  What nodes send each other takes 1 and 10 ms
-each way; then 1 ms, but 10 to a follower and from it.  Clients are near all nodes, and go round them, the leader first.
+each way; then 1 ms, but 10 to a follower and from it.  Clients are near all nodes, and go round them,
+the leader first and the farthest last, so that turns which are held against each other are at the same distance.
     setData, getData    as in versus.py
     gap_ms              the leader is cut off from the others: the longest time without an answer for a client of another node
 It needs root.  All nodes write to one disk, since this machine has one."""
@@ -59,6 +60,8 @@ def run(book: Book, scale: float) -> None:
                 places = [address for addresses in systems.values() for address in addresses]
                 leaders = [addresses[0][0] for addresses in systems.values()]
                 farthest = next(number for number in numbers if network.address(number) not in leaders)
+                for addresses in systems.values():
+                    put_last(addresses, network.address(farthest))
                 with Distance(network, one_way_ms, {farthest: farthest_ms}):
                     about = {"nodes": NODES, "one_way_ms": one_way_ms, "farthest_ms": farthest_ms}
                     measure(book, scale, systems, about)
@@ -68,6 +71,11 @@ def run(book: Book, scale: float) -> None:
                             # Both have nodes on the host that was cut off.
                             wait_for(partial(all_serve, places), SERVE_S_MAX, "all to serve again")
                             book.note(Figure("distances", name, "gap_ms", gap_ms, "ms", about, turn))
+
+
+def put_last(addresses: list[Address], host: str) -> None:
+    """The others keep their order."""
+    addresses.sort(key=lambda address: address[0] == host)
 
 
 def all_serve(places: list[Address]) -> bool:

@@ -24,11 +24,11 @@ from waits import Memory
 
 SIZES = (1_000, 10_000, 100_000, 1_000_000, 10_000_000)
 CHILDREN = (10, 1_000, 100_000)
-TURNS = 3
+TURNS = 9  # many short ones: a virtual machine's speed changes by a third from one half minute to the next
 CONNECTIONS = 10
 WINDOW = 50
 BURSTS = 4000  # different ones: 200,000 random paths, beyond what a processor caches
-SECONDS = 3.0  # of each turn, pipelined
+SECONDS = 1.0  # of each turn, pipelined
 SYNCHRONOUS = 20_000  # of each turn
 LISTINGS = 2_000_000  # children, of each turn
 LISTINGS_MIN, LISTINGS_MAX = 20, 2000  # ... in so many requests
