@@ -29,6 +29,11 @@ class Figure:
     turn: int = 1
 
 
+def line_of(figure: Figure) -> str:
+    """As it is written."""
+    return json.dumps(asdict(figure), sort_keys=True) + "\n"
+
+
 class Book:
     """A context manager: the file that figures are appended to, each as it is taken.  Raises OSError."""
 
@@ -44,7 +49,7 @@ class Book:
 
     def note(self, figure: Figure) -> None:
         """Writes one figure, and prints it."""
-        self._file.write(json.dumps(asdict(figure), sort_keys=True) + "\n")
+        self._file.write(line_of(figure))
         self._file.flush()
         told = " ".join(f"{name}={value}" for name, value in figure.conditions.items())
         print(f"{figure.scenario} {figure.system} {told}: {figure.measure} {figure.value:,.6g} {figure.unit}", flush=True)
@@ -52,7 +57,12 @@ class Book:
 
 def figures(path: Path) -> Iterator[Figure]:
     """All that were noted.  Raises ValueError, naming the line, when one cannot be read."""
-    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+    return parsed(path.read_text(encoding="utf-8"), path)
+
+
+def parsed(text: str, path: Path) -> Iterator[Figure]:
+    """The same of the text of a book."""
+    for number, line in enumerate(text.splitlines(), 1):
         try:
             yield Figure(**json.loads(line))
         except (TypeError, ValueError) as error:

@@ -11,12 +11,13 @@ from typing import Any
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from figures import Condition
+import kept
+from figures import Condition, Figure, figures
 from goals import GOALS
 from plots import PLOTS, Picture, draw, split
 from processor_time import STOLEN_PERCENT_MAX
 from reasons import REASONS
-from results import Results, Series, Spread, load, number
+from results import Results, Series, Spread, gather, number
 from verdicts import Row, judge, unmatched
 
 TEMPLATES = Path(__file__).resolve().parent / "templates"
@@ -148,29 +149,48 @@ def environment(is_html: bool) -> Environment:
 
 
 def make(book: Path, html: Path, markdown: Path) -> int:
-    """Writes both; returns the exit status.  Raises OSError when a page cannot be written."""
+    """Writes both, of the book and of what is kept beside the plots; returns the exit status.
+
+    Raises OSError when a page cannot be written."""
+    plots = markdown.with_suffix("")
     try:
-        results = load(book)
-    except FileNotFoundError:
+        together = _together(book, plots / kept.NAME)
+    except ValueError as bad:
+        print(bad, file=sys.stderr)
+        return 1
+    if not together:
         print(f"{book}: no figures yet; `python bench/report.py run` takes them", file=sys.stderr)
         return 1
-    except ValueError as bad:
-        print(f"{bad}\nwhat was written before and behind it is whole: remove that line", file=sys.stderr)
-        return 1
-    shown = content(results)
+    shown = content(gather(together))
     for told in unmatched(shown["rows"]):
         print(f"WARNING: no figure for a goal: {told}", file=sys.stderr)
-    plots = markdown.with_suffix("")
     html.parent.mkdir(parents=True, exist_ok=True)
     html.write_text(environment(is_html=True).get_template("report.html.j2").render(shown), encoding="utf-8")
     markdown.parent.mkdir(parents=True, exist_ok=True)
     text = environment(is_html=False).get_template("performance.md.j2").render({**shown, "plots": plots.name})
     markdown.write_text(text, encoding="utf-8")
     sizes = _write_plots(plots, shown["pictures"])
+    kept.write(plots / kept.NAME, together)
     print(f"{html} and {markdown}: {len(shown['rows'])} goals, {len(shown['pictures'])} plots of {sizes:,} bytes")
     if sizes > SVG_BYTES_MAX:
         print(f"WARNING: the plots are more than {SVG_BYTES_MAX:,} bytes together", file=sys.stderr)
     return 0
+
+
+def _together(book: Path, kept_path: Path) -> list[Figure]:
+    """Raises ValueError, with what to do."""
+    try:
+        taken = list(figures(book)) if book.exists() else []
+    except ValueError as bad:
+        raise ValueError(f"{bad}\nwhat was written before and behind it is whole: remove that line") from bad
+    try:
+        before = kept.read(kept_path)
+    except ValueError as bad:
+        raise ValueError(f"{bad}\ntake it from the repository again, or remove it") from bad
+    if differing := kept.differences(before, taken):
+        print(f"WARNING: {kept_path} is of another machine ({', '.join(differing)}), and is replaced", file=sys.stderr)
+        before = []
+    return kept.merged(before, taken)
 
 
 def _write_plots(folder: Path, pictures: Sequence[Picture]) -> int:

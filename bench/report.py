@@ -3,8 +3,9 @@
     python bench/report.py run [--scenarios failover,idle] [--scale 0.05] [--minutes 90] [--again]
     python bench/report.py page
 
-`run` appends to build/bench/figures.jsonl and goes on where it was interrupted (runner.py).  `page` makes, from what is there,
-build/bench/report.html, all in one file, and docs/performance.md with its plots (pages.py); what was not measured is called so."""
+`run` appends to build/bench/figures.jsonl and goes on where it was interrupted (runner.py).  `page` makes, from what is there and
+what the repository keeps of earlier runs (kept.py), build/bench/report.html, all in one file, and docs/performance.md with its
+plots (pages.py); what was not measured is called so."""
 
 import argparse
 import sys

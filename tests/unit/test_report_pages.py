@@ -3,6 +3,7 @@
 Method: a book of made-up figures for every plot there is and for some of the goals; both pages are made from it and read."""
 
 import re
+import shutil
 import subprocess
 import xml.etree.ElementTree as ET
 from collections.abc import Iterable
@@ -11,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+import kept
 import machine
 import pages
 import plots
@@ -77,7 +79,7 @@ class Pages:
 def made(book: Path, folder: Path) -> Pages:
     html, markdown = folder / "report.html", folder / "docs" / "performance.md"
     assert report.main(["page", "--figures", str(book), "--html", str(html), "--markdown", str(markdown)]) == 0
-    drawn = {path.stem: path.read_text() for path in (folder / "docs" / "performance").iterdir()}
+    drawn = {path.stem: path.read_text() for path in (folder / "docs" / "performance").glob("*.svg")}
     return Pages(html.read_text(), markdown.read_text(), drawn)
 
 
@@ -187,8 +189,65 @@ def test_a_line_that_is_no_figure_is_told(book: Path, tmp_path: Path, capsys: py
     assert not (tmp_path / "x.html").exists()
 
 
+def run_of(path: Path, begun_s: float, commit: str, *scenarios: str, cpu: str = "Made | Up 3000") -> Path:
+    """A book of one run, whose only figure is when it was begun."""
+    about: dict[str, Condition] = {"commit": commit, "scale": 1.0}
+    with Book(path) as book:
+        book.note(Figure("run", "machine", THIS.measure, begun_s, "us", ABOUT | {"cpu": cpu}))
+        for scenario in scenarios:
+            book.note(Figure("run", scenario, "begun", begun_s, "s", about))
+            book.note(Figure(scenario, "fastzk", "per_second", begun_s, "1/s", {"op": "other"}))
+            book.note(Figure("run", scenario, "took_s", 3.0, "s", about))
+    return path
+
+
+def kept_in(folder: Path) -> dict[str, list[float]]:
+    """The values of each scenario, and the machine's."""
+    found: dict[str, list[float]] = {}
+    for figure in kept.read(folder / "docs" / "performance" / kept.NAME):
+        if figure.scenario != "run" or figure.system == "machine":
+            found.setdefault(figure.system if figure.scenario == "run" else figure.scenario, []).append(figure.value)
+    return found
+
+
+def test_a_run_of_some_scenarios_leaves_the_others_on_the_page(tmp_path: Path) -> None:
+    made(run_of(tmp_path / "first.jsonl", 100.0, "c0ffee", "idle", "versus"), tmp_path)
+    later = run_of(run_of(tmp_path / "later.jsonl", 200.0, "beef", "versus"), 300.0, "f00d", "versus")
+    page = made(later, tmp_path).markdown
+    assert "c0ffee: idle |" in page
+    assert "f00d: versus |" in page
+    assert kept_in(tmp_path) == {"idle": [100.0], "versus": [300.0], "machine": [300.0]}
+    assert made(tmp_path / "first.jsonl", tmp_path).markdown == page, "a book that was left in a clone is older than what is kept"
+    assert made(tmp_path / "none.jsonl", tmp_path).markdown == page
+
+
+def test_figures_of_two_machines_do_not_share_a_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    made(run_of(tmp_path / "first.jsonl", 100.0, "c0ffee", "idle", "versus"), tmp_path)
+    made(run_of(tmp_path / "later.jsonl", 200.0, "beef", "versus", cpu="Another"), tmp_path)
+    assert kept_in(tmp_path) == {"versus": [200.0], "machine": [200.0]}
+    assert "is of another machine (cpu)" in capsys.readouterr().err
+
+
+def test_kept_figures_that_are_cut_short_are_told_and_left(book: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    made(book, tmp_path)
+    path = tmp_path / "docs" / "performance" / kept.NAME
+    path.write_bytes(torn := path.read_bytes()[:-20])
+    assert pages.make(book, tmp_path / "x.html", tmp_path / "docs" / "performance.md") == 1
+    assert f"{path}: cannot be unpacked" in capsys.readouterr().err
+    assert path.read_bytes() == torn
+
+
+def test_the_page_of_the_repository_is_what_its_figures_give(tmp_path: Path) -> None:
+    """Nothing in it is written by hand.  `python bench/report.py page` makes it anew."""
+    docs = report.ROOT / "docs"
+    shutil.copytree(docs / "performance", tmp_path / "docs" / "performance")
+    again = made(tmp_path / "none.jsonl", tmp_path)
+    assert again.markdown == (docs / "performance.md").read_text()
+    assert set(again.plots) == {path.stem for path in (docs / "performance").glob("*.svg")}
+
+
 def test_without_figures_the_page_says_how_to_get_them(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert report.main(["page", "--figures", str(tmp_path / "none.jsonl")]) == 1
+    assert report.main(["page", "--figures", str(tmp_path / "none.jsonl"), "--markdown", str(tmp_path / "x.md")]) == 1
     assert "report.py run" in capsys.readouterr().err
 
 
