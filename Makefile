@@ -52,6 +52,7 @@ help:
 	@echo 'make room       three nodes of 512 MiB filled until they refuse, emptied, filled again, for MINUTES=10, while clients work'
 	@echo 'make upgrade    three nodes of a former version (FORMER=...), upgraded one by one and gone back while clients write'
 	@echo 'make bench-report   every measurement there is, some hours; build/bench/report.html and docs/performance.md'
+	@echo 'make bench-page     the same pages again, of the figures there are'
 	@echo 'make clean      all of it away again'
 
 # pip itself comes first: that of Python 3.11 takes twice as long for the rest.
@@ -184,10 +185,13 @@ SCALE ?= 1.0
 SCENARIOS ?=
 REPORT_OPTIONS ?=
 
-.PHONY: bench-report
+.PHONY: bench-report bench-page
 bench-report: build
 	$(BIN)/python bench/report.py run --scale $(SCALE) --scenarios '$(SCENARIOS)' $(REPORT_OPTIONS); status=$$?; \
 	    $(BIN)/python bench/report.py page && exit $$status
+
+bench-page: build
+	$(BIN)/python bench/report.py page
 
 clean:
 	rm -rf $(VENV) build dist data .pytest_cache .mypy_cache .ruff_cache .hypothesis .benchmarks

@@ -238,7 +238,7 @@ def test_kept_figures_that_are_cut_short_are_told_and_left(book: Path, tmp_path:
 
 
 def test_the_page_of_the_repository_is_what_its_figures_give(tmp_path: Path) -> None:
-    """Nothing in it is written by hand.  `python bench/report.py page` makes it anew."""
+    """Nothing in it is written by hand.  `make bench-page` makes it anew."""
     docs = report.ROOT / "docs"
     shutil.copytree(docs / "performance", tmp_path / "docs" / "performance")
     again = made(tmp_path / "none.jsonl", tmp_path)
