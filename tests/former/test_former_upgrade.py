@@ -62,7 +62,8 @@ def status_of(home: Path, nodes: Ensemble) -> str:
 
 
 def upgrades_of(home: Path, nodes: Ensemble) -> list[str]:
-    return [node["upgrade"] for node in json.loads(fastzk(home, "-o", "json", "status", nodes.zk_hosts).stdout)]
+    told = fastzk(home, "-o", "json", "status", "--wait", "30", nodes.zk_hosts).stdout
+    return [node["upgrade"] for node in json.loads(told)]
 
 
 @pytest.mark.process
@@ -73,7 +74,7 @@ def test_a_new_ensemble_is_not_said_to_be_in_an_upgrade(tmp_path: Path, disk: Pa
         told = status_of(tmp_path, nodes)
         assert "leader" in told
         assert IS_OPEN not in told
-        assert upgrades_of(tmp_path, nodes) == ["ended"] * 3
+        wait_for(lambda: upgrades_of(tmp_path, nodes) == ["ended"] * 3, 30, "all to know")
 
 
 @pytest.mark.process
@@ -82,11 +83,12 @@ def test_a_new_disk_among_upgraded_nodes_does_not_hide_the_upgrade(tmp_path: Pat
     for node in nodes.nodes:
         make_former(node)
     with nodes:
-        assert upgrades_of(tmp_path, nodes) == ["open"] * 3
+        wait_for(lambda: upgrades_of(tmp_path, nodes) == ["open"] * 3, 30, "all to say so")
         new = nodes.followers()[0]
         new.kill9()
         shutil.rmtree(new.data_dir)
         nodes.restart(new)
+        assert "ended" not in upgrades_of(tmp_path, nodes)
         assert IS_OPEN in status_of(tmp_path, nodes)
         wait_for(lambda: are_open(nodes) == {True}, 30, "the new one to find out")
 

@@ -39,6 +39,13 @@ def test_an_upgraded_node_says_so_before_it_serves() -> None:
     assert said(Upgrade(is_open=True), (0, 0, False), (0, 1, True), (RULES, 2, True)) == [True, True, False]
 
 
+def test_a_node_that_does_not_know_does_not_call_it_ended_and_each_change_is_news_once() -> None:
+    upgrade = Upgrade(is_open=False)
+    looks = (0, 0), (0, SETTLE_MS), (0, SETTLE_MS + 1), (RULES, SETTLE_MS + 2), (RULES, SETTLE_MS + 3)
+    told = [(upgrade.look(*look, is_serving=True), upgrade.is_ended) for look in looks]
+    assert told == [(False, False), (True, False), (False, False), (True, True), (False, True)]
+
+
 def test_a_directory_is_upgraded_from_when_a_former_version_made_it_until_it_keeps_that_out(tmp_path: Path) -> None:
     directory = DataDirectory.claim(str(tmp_path / "data"), 1)
     directory.close()

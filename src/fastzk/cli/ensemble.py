@@ -223,7 +223,7 @@ def finalize(connection: Connection) -> None:
     except NoAuthError:
         raise click.ClickException(f"only the super user may do that: {WHO_RULES}") from None
     except BadArgumentsError:
-        raise click.ClickException(f"{connection.server} has a leader of an older version: upgrade every node first") from None
+        raise click.ClickException("the leader is of an older version: upgrade every node first") from None
     except NewConfigNoQuorumError:
         text = "a member does not answer, or is of an older version; `fastzk status` shows which, as does the leader's log"
         raise click.ClickException(f"nothing is changed: {text}") from None

@@ -48,7 +48,7 @@ class Node(NamedTuple):
     znodes: int = 0
     fault: str = ""
     is_rejoining: bool = False  # it serves, and does not count for a majority yet
-    upgrade: str = ""  # empty: it does not tell
+    upgrade: str = ""  # empty: it does not tell, or not know yet
 
 
 @click.command()
@@ -205,7 +205,9 @@ def _upgrade_of(tls: "Tls | None", address: Address) -> str:
     said = dict(line.split("\t", 1) for line in lines if "\t" in line)
     if "zk_upgrade_open" not in said:
         return FORMER if said else ""
-    return OPEN if said["zk_upgrade_open"] == "1" else ENDED
+    if said["zk_upgrade_open"] == "1":
+        return OPEN
+    return ENDED if said.get("zk_upgrade_ended") == "1" else ""
 
 
 def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:

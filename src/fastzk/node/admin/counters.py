@@ -150,6 +150,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
     Counter(ENGINE, "proposals_waited", COUNTER, "", "blocks that have waited for the writers whom the one before had answered"),
     Counter(ENGINE, "upgrade_open", GAUGE, "", "1 while a former version can come back: `fastzk finalize` ends that"),
+    Counter(ENGINE, "upgrade_ended", GAUGE, "", "1 once this version's rules hold; while neither is 1 the node does not know"),
 )
 COUNTERS = (*_SHARED, *OWN_COUNTERS)
 

@@ -17,6 +17,7 @@ from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.counters import HEARD
 from fastzk.node.admin.elections import ElectionCounts
 from fastzk.node.admin.queries import ENGINE, RESET, SESSIONS, Queries, Question
+from fastzk.node.admin.upgrade import Upgrade
 from fastzk.node.engine.client_counts import ClientCounts
 from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.engine.worker_links import FOLLOWER, LEADER, LOOKING, OBSERVER, STANDALONE
@@ -81,10 +82,10 @@ class EngineStatus:
         peer: Peer,
         heard: list[int],
         now_ms: int,
+        upgrade: Upgrade,
         certificate_days: int = 0,
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
-        is_upgrade_open: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
         did not count when they were."""
@@ -119,7 +120,8 @@ class EngineStatus:
             "peer_certificate_days": certificate_days,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
-            "upgrade_open": int(is_upgrade_open),
+            "upgrade_open": int(upgrade.is_open),
+            "upgrade_ended": int(upgrade.is_ended),
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,
         }

@@ -9,7 +9,7 @@ from fastzk._core.apply.machine import RULES
 from fastzk.storage.data_directory import first_rules, may_hold_stamps
 from fastzk.storage.disk import Disk
 
-SETTLE_MS = 3000
+SETTLE_MS = 10_000  # a new ensemble takes up to two seconds
 
 
 def is_upgraded(disk: Disk, path: str, node_id: int, uid: int) -> bool:
@@ -23,11 +23,14 @@ class Upgrade:
     def __init__(self, *, is_open: bool) -> None:
         """is_open: what its data directory says."""
         self.is_open = is_open
+        self.is_ended = False  # or there was none; while neither holds the node does not know
         self._serving_since_ms: int | None = None
 
-    def look(self, rules: int, now_ms: int, *, is_serving: bool) -> None:
-        """These rules hold now."""
-        if rules >= RULES:
+    def look(self, rules: int, now_ms: int, *, is_serving: bool) -> bool:
+        """These rules hold now.  Whether that is news."""
+        before = self.is_open, self.is_ended
+        self.is_ended = rules >= RULES
+        if self.is_ended:
             self.is_open = False
         elif not is_serving:
             self._serving_since_ms = None
@@ -35,3 +38,4 @@ class Upgrade:
             self._serving_since_ms = now_ms
         elif now_ms - self._serving_since_ms >= SETTLE_MS:
             self.is_open = True
+        return (self.is_open, self.is_ended) != before

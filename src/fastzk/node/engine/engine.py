@@ -234,10 +234,8 @@ class Engine:
 
     def _on_tick(self) -> None:
         self._ticks += 1
-        was_open = self._upgrade.is_open
-        self._upgrade.look(self._core.machine.rules, self._waiter.now_ms, is_serving=self._is_serving())
-        if self._upgrade.is_open != was_open:  # who has ended it may look at once
-            self._publish()
+        if self._upgrade.look(self._core.machine.rules, self._waiter.now_ms, is_serving=self._is_serving()):
+            self._publish()  # who has ended it may look at once
         if self._ticks % limits.TEND_TICKS == 0:
             self._publish()
             self._huge_pages.tend()
@@ -249,8 +247,8 @@ class Engine:
 
     def _publish(self) -> None:
         core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
-        unsound, is_open = core.rejoining.unsound(), self._upgrade.is_open
-        self._tells.publish(core.peer, heard, _monotonic_ms(), days, core.writer.lacks_room, unsound, is_open)
+        unsound = core.rejoining.unsound()
+        self._tells.publish(core.peer, heard, _monotonic_ms(), self._upgrade, days, core.writer.lacks_room, unsound)
         self._has_said_sound = core.peer.is_sound
 
     def _is_serving(self) -> bool:
