@@ -4,6 +4,7 @@ Method: every tracked file is read as text: its length, its opening docstring, t
 the error contract of each cdef function, and words that do not belong into a source."""
 
 import ast
+import lzma
 import re
 import subprocess
 from pathlib import Path
@@ -131,7 +132,8 @@ def test_the_search_for_contracts_finds_what_it_should() -> None:
 
 @of_each([path for path in FILES if path.name != "LICENSE" and path.suffix != ".zip"])
 def test_nothing_is_left_undone_and_no_place_is_named_that_only_one_machine_has(path: Path) -> None:
-    lines = enumerate(path.read_text().splitlines(), 1)
+    text = lzma.decompress(path.read_bytes()).decode() if path.suffix == ".xz" else path.read_text()
+    lines = enumerate(text.splitlines(), 1)
     found = [f"{number}: {word.group()}" for number, line in lines for word in WORDS.finditer(line)]
     assert not found, f"{name(path)} has {found}"
 
