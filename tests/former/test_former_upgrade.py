@@ -158,3 +158,10 @@ def test_an_upgrade_is_not_ended_right_after_a_member_has_gone(tmp_path: Path, d
         # Of a follower alone, and beside one that does not answer.
         assert IS_OPEN in fastzk(tmp_path, "status", *["{}:{}".format(*node.zk) for node in (gone, other)], code=1).stdout
         gone.kill9()
+
+
+@pytest.mark.process
+def test_a_node_that_is_not_to_answer_mntr_is_not_taken_for_a_former_one(tmp_path: Path, disk: Path) -> None:
+    with Ensemble(1, disk, ["--4lw-whitelist", "srvr"]) as node:
+        assert "not in the whitelist" in four_letter_word(node.node(1).zk, "mntr")
+        assert upgrades_of(tmp_path, node) == [""]
