@@ -9,7 +9,7 @@ from fastzk._core.apply.machine import RULES
 from fastzk.storage.data_directory import first_rules, may_hold_stamps
 from fastzk.storage.disk import Disk
 
-SETTLE_MS = 10_000  # a new ensemble takes up to two seconds
+SETTLE_MS = 10_000  # well above the seconds that a new ensemble takes on a busy machine
 
 
 def is_upgraded(disk: Disk, path: str, node_id: int, uid: int) -> bool:
