@@ -22,7 +22,7 @@ from fastzk.wire.records import ConnectRequest
 
 LINK = struct.Struct("<HHIQQQQ")
 STATUS = struct.Struct("<QIHH")
-WRITES, STATUS_KIND, COMMIT = 3, 6, 7
+WRITES, READ, STATUS_KIND, COMMIT = 3, 5, 6, 7
 CONNECT = frames.frame(ConnectRequest(0, 10_000, 0, bytes(16), False).encode())
 READ_ONLY = frames.frame(ConnectRequest(0, 10_000, 0, bytes(16), True).encode())  # for a session without the log
 # What a native client says first: ZMTP 3.1, NULL, a DEALER.
@@ -45,7 +45,9 @@ def greeted(bench: "Bench", client: socket.socket) -> None:
 class Bench:
     """A loop with room for `connections_max` clients, and the engine's end of its link."""
 
-    def __init__(self, connections_max: int, listener: socket.socket | None = None, door: TlsDoor | None = None) -> None:
+    def __init__(
+        self, connections_max: int, listener: socket.socket | None = None, door: TlsDoor | None = None, *, is_local: bool = False
+    ) -> None:
         self.arena = arena = Arena.create(bytearray(1 << 24))
         format_tree(arena)
         self.server = Server(
@@ -59,6 +61,7 @@ class Bench:
             start_zxid=0,
             session_seed=1,
             hash_seed=1,
+            local_sessions=is_local,
         )
         self.server.add_entropy(os.urandom(1 << 16))
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()

@@ -10,11 +10,13 @@ import socket
 import struct
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import zmq
-from one_loop import COMMIT, CONNECT, READ_ONLY, STATUS_KIND, WRITES, Bench, greeted, message
+from one_loop import COMMIT, CONNECT, READ, READ_ONLY, STATUS_KIND, WRITES, Bench, greeted, message
 
+from fastzk.defs import OpCode
 from fastzk.node.admin.counter_page import SLOT_COUNTERS, WORKER_NAMES
 from fastzk.node.worker import io_loop
 from fastzk.node.worker.engine_link import LinkError
@@ -100,6 +102,30 @@ def test_writes_wait_for_a_leader_and_carry_the_round(bench: Bench) -> None:
         bench.turns()
         assert [message[:4] for message in bench.heard()] == [(WRITES, 1, 3, 8)]
         assert bench.link.engine_status() == (8, 1, 1, 2, True)
+
+
+def test_the_engine_is_woken_when_reads_and_writes_are_both_there() -> None:
+    """The worker stands still where it wakes the engine, as when that takes its core: at an eventfd that is full."""
+    with contextlib.closing(Bench(connections_max=2, is_local=True)) as bench, ThreadPoolExecutor(1) as thread:
+        bench.loop.listen(True)
+        bench.say_status()
+        for _ in range(2):
+            client = bench.call(bench.listener)
+            client.sendall(CONNECT)
+            assert bench.answer(client)
+        for client, op in zip(bench.clients, (OpCode.SYNC, OpCode.DELETE), strict=True):
+            client.sendall(frames.frame(records.RequestHeader(1, op).encode() + b"\0\0\0\2/a" + bytes(4)))
+        os.set_blocking(bench.rings.engine_fd, True)
+        os.eventfd_write(bench.rings.engine_fd, 2**64 - 2)
+        assert bench.from_worker.may_sleep()
+        turn, kinds = thread.submit(bench.turns, 1), []
+        try:
+            wait_until(lambda: kinds.extend(kind for kind, *_ in bench.heard()) or kinds == [READ, WRITES])
+            assert not turn.done()
+        finally:
+            os.eventfd_read(bench.rings.engine_fd)
+        turn.result()
+        assert select.select([bench.rings.engine_fd], [], [], 0)[0], "and it is woken"
 
 
 def test_a_word_and_a_signal_ask_for_python(bench: Bench) -> None:

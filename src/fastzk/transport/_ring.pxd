@@ -84,6 +84,9 @@ cdef class Ring:
     cpdef void wake_up(self) noexcept nogil
     # The writer's.  One record; False when there is no room now: the writer is woken when there is.
     cdef bint put(self, const void *head, size_t head_size, const void *body, size_t size, uint32_t flags) noexcept nogil
+    # The same in two steps, for records that belong together: a reader that is woken may take the writer's core at once.
+    cdef bint put_quietly(self, const void *head, size_t head_size, const void *body, size_t size, uint32_t flags) noexcept nogil
+    cdef void wake_reader(self, bint can_wait) noexcept nogil
 
     # Whether the reader sleeps, and is not to be woken for what can wait.
     cpdef bint is_left_alone(self) noexcept nogil

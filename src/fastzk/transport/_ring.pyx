@@ -122,12 +122,17 @@ cdef class Ring:
         return True
 
     cdef bint put(self, const void *head, size_t head_size, const void *body, size_t size, uint32_t flags) noexcept nogil:
+        if not self.put_quietly(head, head_size, body, size, flags):
+            return False
+        self.wake_reader(flags & RECORD_CAN_WAIT)
+        return True
+
+    cdef bint put_quietly(self, const void *head, size_t head_size, const void *body, size_t size, uint32_t flags) noexcept nogil:
         cdef uint64_t written = self.ring.written
         cdef uint64_t place = written % CAPACITY
         cdef uint64_t need = padded8(sizeof(record_t) + head_size + size)
         cdef uint64_t gap = 0
         cdef uint64_t taken = peek64_acquire(&self.ring.taken)
-        cdef uint64_t sleep
         cdef record_t *record
         FZ_ASSERT(head_size + size <= RECORD_BYTES_MAX)
         # Until the reader has passed the gap there is only as much room as lies before it.
@@ -151,12 +156,15 @@ cdef class Ring:
         if size:
             memcpy(record.bytes + head_size, body, size)
         poke64_release(&self.ring.written, written + gap + need)
+        return True
+
+    cdef void wake_reader(self, bint can_wait) noexcept nogil:
+        cdef uint64_t sleep
         fence_full()
         sleep = peek64(&self.ring.sleep)
-        if sleep == SLEEP_LIGHT or (sleep and (not flags & RECORD_CAN_WAIT or written + gap + need - taken > PATIENCE_BYTES)):
+        if sleep == SLEEP_LIGHT or (sleep and (not can_wait or self.ring.written - peek64(&self.ring.taken) > PATIENCE_BYTES)):
             poke64(&self.ring.sleep, SLEEP_NOT)
             wake(self.reader_fd)
-        return True
 
     # ---- the reader
 

@@ -55,11 +55,11 @@ cdef class EngineLink:
     cdef bint may_sleep(self) noexcept nogil
     # Takes in what has come, within the limits of a turn.
     cdef void on_message(self, uint64_t now_ms) noexcept nogil
-    # Sends the writes and reads that the Server has gathered; what finds no room stays there.
+    # Sends the writes and reads that the Server has gathered, and wakes the engine once for all; what finds no room stays there.
     cdef void say(self) noexcept nogil
     # Sends every unanswered write again, unless that was done a short while ago.
     cdef void resend_stalled(self, uint64_t now_ms) noexcept nogil
-    # False when there is no room now.
+    # Does not wake the engine.  False when there is no room now.
     cdef bint put(self, uint16_t kind, uint32_t count, const void *body, size_t size) noexcept nogil
 
     cdef void hear_message(self, const char *data, size_t size, uint64_t now_ms) noexcept nogil

@@ -47,7 +47,10 @@ cdef class EngineLink:
 
     def tell(self, int kind, int count, const uint8_t[::1] body):
         """Sends one message; False when there is no room for it now."""
-        return self.put(kind, count, &body[0] if body.shape[0] else NULL, body.shape[0])
+        if not self.put(kind, count, &body[0] if body.shape[0] else NULL, body.shape[0]):
+            return False
+        self.to_engine.wake_reader(False)
+        return True
 
     def engine_status(self):
         """(round, epoch, leader_id, role, is_serving) as the engine has said last, or None; is_serving 2 is for reads only."""
@@ -145,11 +148,14 @@ cdef class EngineLink:
             self.resend_wait_ms *= 2
 
     cdef void say(self) noexcept nogil:
+        cdef uint64_t before = self.sent_sequence
         # Reads first: one that stands between two writes must be known before the second of them is applied.
         if self.has_status:
             self.say_entries(LINK_READ, &self.server.reads, &self.server.reads_count)
         if self.has_leader() and not buffer_live(&self.server.reads):
             self.say_entries(LINK_WRITES, &self.server.writes, &self.server.writes_count)
+        if self.sent_sequence != before:
+            self.to_engine.wake_reader(False)
 
     cdef void say_entries(self, uint16_t kind, buffer_t *entries, uint32_t *count) noexcept nogil:
         cdef const char *at
@@ -181,7 +187,7 @@ cdef class EngineLink:
         head.incarnation = self.incarnation
         head.sequence = self.sent_sequence + 1
         head.round = self.round
-        if not self.to_engine.put(&head, sizeof(head), body, size, 0):
+        if not self.to_engine.put_quietly(&head, sizeof(head), body, size, 0):
             return False
         self.sent_sequence += 1
         return True
