@@ -1,4 +1,4 @@
-"""Goal: clients that wait for their answers share a block; those that do not, or are alone, wait for nobody.
+"""Goal: clients that wait for their answers share a block; those that do not, or are alone, wait for nobody; nor do very many.
 
 Method: a calm simulated ensemble (calm.py).  Writers give an entry to the engine of their node, and the next one when that has
 applied it; blocks are counted, and the time of each write is taken.  And whole worlds with faults, whose clients are that quick."""
@@ -136,6 +136,26 @@ def test_an_engine_whose_block_waits_is_woken_by_its_workers_and_by_the_time() -
             assert not core.is_gathering()
             assert core.due_ms() <= world.leader_host().now_ms() + GATHER_MS
     assert seen > 50
+
+
+@pytest.mark.parametrize(
+    ("counts", "under_way"),
+    [((200, 150), 2), ((200, 149), 1), ((1, 256), 2), ((1, 255), 1), ((100, 156), 1), ((300, 300, 300), 2)],
+)
+def test_a_large_block_does_not_wait_for_one_of_its_size(counts: tuple[int, ...], under_way: int) -> None:
+    """But no more than two wait for the leader's disk."""
+    world = Calm(lambda draw: setattr(draw, "sync_us", 2000))
+    host = world.leader_host()
+    assert host.core is not None
+    number, worker = next(iter(host.workers.items()))
+    entry = make_entry(OpCode.SYNC, b"\0\0\0\1/", session_id=SESSION, serial=1, node_id=host.node_id, worker=number)
+    before = host.core.peer.last_index
+    for count in counts:
+        host.on_worker_message(worker, WRITES, count, host.core.worker_updates.round, entry * count)
+        world.run_for(0.0002)
+    assert (host.core.peer.committed_index, host.core.peer.last_index) == (before, before + sum(counts[:under_way]))
+    world.run_for(0.1)
+    assert {each.core.machine.applied_index for each in world.hosts.values()} == {before + sum(counts)}
 
 
 class Hurried(Simulation):

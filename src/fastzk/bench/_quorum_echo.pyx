@@ -4,7 +4,7 @@ It has fastzk's processes, its hand-overs and its syncs, and nothing else: no tr
 
     QuorumEcho    a worker: answers reads; gathers writes into batches, and keeps their replies until these are logged
     Member        an engine: a follower's batches go to the leader, which makes a block of all that waits, sends it to both others,
-                  and begins the next one when this one is logged, and has gathered as a node's does
+                  and begins the next one when this one is logged, and has waited for writers as a node's does
     log_t         its log thread: writes a block over the same file again and again, syncs it, and tells the leader
 
 Rule: nothing is checked, and nothing may fail: whoever loses a connection ends."""

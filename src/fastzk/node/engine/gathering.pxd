@@ -34,6 +34,7 @@ cdef class Gathering:
 
     @cython.locals(going_round="long long")
     cpdef committed(self, long long pending_count)
+    cpdef bint is_enough(self, long long pending_count) except -1
 
     @cython.locals(took_ms="long long", span=Span)
     cpdef proposed(self, long long count, long long now_ms)

@@ -70,6 +70,10 @@ class Gathering:
         if self._waits() and going_round <= WRITES_MAX:
             self.wanted = going_round - going_round // 4  # not everybody comes back, nor with as many
 
+    def is_enough(self, pending_count: int) -> bool:
+        """Whether so many writes leave before the last block is committed: many go round, and they are nearly as many as it has."""
+        return self._last_count + pending_count > WRITES_MAX and pending_count >= self._last_count - self._last_count // 4
+
     def proposed(self, count: int, now_ms: int) -> None:
         """A block of so many writes has left."""
         took_ms = now_ms - self._last_ms

@@ -33,7 +33,7 @@ cdef class Proposing:
     @cython.locals(is_due=bint)
     cpdef long long due_ms(self) except -1
 
-    @cython.locals(entries=list, reconfigs=list, found=list, count="long long", rest_count="long long")
+    @cython.locals(entries=list, reconfigs=list, found=list, count="long long", batch_count="long long", rest_count="long long")
     cpdef tuple propose(self)
     cpdef propose_block(self, list entries, long long count)
     cpdef bytes seal(self, list entries, long long count, int kind=*)

@@ -4,7 +4,7 @@
 
 Rule: while a block is on its way the next one gathers more: a block costs all nodes nearly the same, however many writes it holds.
 Where that pays it goes on behind the commit (gathering.py).  It does so for a moment only, since other nodes may be far away, and
-who is waited for may not come.
+who is waited for may not come; and not once it is large.
 Rule: nothing is proposed while what makes this node lead is not on its disk yet."""
 
 from __future__ import annotations
@@ -44,7 +44,9 @@ class Proposing:
         """Whether the next block is to be made now."""
         if self.is_held or self._writer.is_full():
             return False
-        return self._now_ms >= self._gathers_until_ms or (self._peer.is_settled() and not self._is_short())
+        if self._now_ms >= self._gathers_until_ms:
+            return True
+        return not self._is_short() if self._peer.is_settled() else self._gathering.is_enough(self.pending.count)
 
     def _is_short(self) -> bool:
         return self.pending.count < self._gathering.wanted
