@@ -114,6 +114,14 @@ static inline uint64_t time48_ms(const time48_t *time) {
     return (uint64_t)high << 32 | low;
 }
 
+/* time->ms = ms, in those pieces: a compiler may choose three. */
+static inline void time48_set(time48_t *time, uint64_t ms) {
+    uint32_t low = (uint32_t)ms;
+    uint16_t high = (uint16_t)(ms >> 32);
+    memcpy(time, &low, 4);
+    memcpy((char *)time + 4, &high, 2);
+}
+
 /* One znode.  Its path follows at `path`, path_size bytes, no terminator.  There are millions: each field has the room it needs. */
 typedef struct {
     uint64_t czxid;

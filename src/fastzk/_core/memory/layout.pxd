@@ -40,6 +40,7 @@ cdef extern from "layout.h" nogil:
     void FZ_ASSERT(bint condition)
     size_t padded8(size_t size)
     uint64_t time48_ms(const time48_t *time)
+    void time48_set(time48_t *time, uint64_t ms)
 
     ctypedef struct arena_header_t:
         uint64_t magic

@@ -64,6 +64,7 @@ from fastzk._core.memory.layout cimport (
     ref_t,
     store_be32,
     store_be64,
+    time48_set,
     znode_t,
 )
 from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
@@ -115,11 +116,12 @@ cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint3
     memcpy(made, path, path_size)
     if is_sequential:
         size += write_sequence(made + size, parent.cversion)
-    if made[size - 1] == c"/":
+        path = made                              # else the copy is not read: a load waits for the wide stores that made it
+    if path[size - 1] == c"/":
         return ERR_BAD_ARGUMENTS
     made_size[0] = size
-    made_hash[0] = path_hash(made, size)
-    return ERR_NODE_EXISTS if find(a, made, size, made_hash[0]) else ERR_OK
+    made_hash[0] = path_hash(path, size)
+    return ERR_NODE_EXISTS if find(a, path, size, made_hash[0]) else ERR_OK
 
 
 cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_size, const char *data, uint32_t data_size,
@@ -154,7 +156,8 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
     znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD + made_size)
     memset(znode, 0, ZNODE_HEAD)
     znode.czxid = znode.mzxid = znode.pzxid = zxid
-    znode.ctime.ms = znode.mtime.ms = time_ms
+    time48_set(&znode.ctime, time_ms)
+    time48_set(&znode.mtime, time_ms)
     znode.parent = parent
     znode.acl = acl
     znode.data = data_ref
@@ -343,7 +346,7 @@ cdef int tree_set_data(arena_t *a, ref_t ref, uint64_t hash, const char *data, u
 cdef inline void note_change(znode_t *znode, uint64_t zxid, int64_t time_ms) noexcept nogil:
     znode.version = next_int(znode.version)
     znode.mzxid = zxid
-    znode.mtime.ms = time_ms
+    time48_set(&znode.mtime, time_ms)
 
 
 cdef int tree_overwrite_data(arena_t *a, ref_t ref, const char *data, uint32_t data_size) noexcept nogil:
