@@ -94,7 +94,7 @@ class ServingState:
         while len(self._marks) > 1 and self._marks[1][0] <= applied_index:
             self._marks.pop(0)
         if self._marks and applied_index >= self.heard_committed_index:
-            del self._marks[:]
+            self._marks.clear()
         if now_ms - self._updated_ms > self._bound_ms:
             self._woken_ms = now_ms + ECHO_MS
             self.stood_ms, self.resumed_ms = now_ms - self._updated_ms, now_ms

@@ -400,7 +400,7 @@ class LogWriter:
 
     def is_appending(self) -> bool:
         """Whether blocks are on their way to the disk, and no cut: whatever is synced next is what was queued last."""
-        return bool(self._in_flight) and not self._held and not isinstance(self._in_flight[0], _Cut)
+        return bool(self._in_flight) and not self._held and type(self._in_flight[0]) is not _Cut
 
     def append(self, ranges: Iterable[Range]) -> None:
         """Queues ranges, whose payloads are sealed blocks that follow what was queued last; their bytes are lent.

@@ -1,5 +1,7 @@
 """The types of pending_writes.py for the compiler; what things mean stands there."""
 
+cdef long long BLOCK_BYTES_MAX
+
 
 cdef class Pending:
     cdef list _batches

@@ -5,8 +5,8 @@ Rule: what one worker has sent keeps its order; of several workers' each has its
 
 from __future__ import annotations
 
-from fastzk import limits
 from fastzk._core.apply.blocks import first_op
+from fastzk.limits import BLOCK_BYTES_MAX, PENDING_BYTES_MAX
 
 _WORKER = slice(40, 44)  # node and number of the worker that it is of
 
@@ -14,7 +14,7 @@ _WORKER = slice(40, 44)  # node and number of the worker that it is of
 class Pending:
     """Batches of entries, in the order in which they came."""
 
-    def __init__(self, bytes_max: int = limits.PENDING_BYTES_MAX) -> None:
+    def __init__(self, bytes_max: int = PENDING_BYTES_MAX) -> None:
         self._bytes_max = bytes_max
         self._batches: list[tuple[int, bytes]] = []  # (count, entries)
         self._bytes = 0
@@ -34,11 +34,11 @@ class Pending:
 
     def take_block(self) -> list[tuple[int, bytes]]:
         """Takes what one block holds: as many of the batches that wait as fit, in order, at least one."""
-        if self._bytes <= limits.BLOCK_BYTES_MAX:
+        if self._bytes <= BLOCK_BYTES_MAX:
             return self.take_all()
         self._batches = self._in_turns()
         number, size = 1, len(self._batches[0][1])
-        while number < len(self._batches) and size + len(self._batches[number][1]) <= limits.BLOCK_BYTES_MAX:
+        while number < len(self._batches) and size + len(self._batches[number][1]) <= BLOCK_BYTES_MAX:
             size += len(self._batches[number][1])
             number += 1
         taken, self._batches = self._batches[:number], self._batches[number:]
