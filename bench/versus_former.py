@@ -8,13 +8,14 @@ A ratio is this version's figure to the former one's: the median of the pairs, a
 import argparse
 import contextlib
 import os
+import signal
 import statistics
 import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor, wait
 from dataclasses import replace
 from functools import partial
-from itertools import pairwise
+from itertools import cycle, pairwise
 from pathlib import Path
 
 import stage
@@ -22,7 +23,7 @@ from fastzk import Client
 from fastzk.bench.load import Workload
 from fastzk.bench.load import run as run_load
 from fastzk.limits import SNAPSHOT_ENTRIES, SNAPSHOTS_KEPT
-from fastzk.testing.ensemble import Ensemble, Node, node_command
+from fastzk.testing.ensemble import Address, Ensemble, Node, node_command
 from scenarios import failover, memory, restart
 from support.aged import first_read, grow
 from turns import Load, Outcome, Pace, let_disks_rest, over_tcp
@@ -43,6 +44,9 @@ LOADS = [
     Load("setData", connections=1, window=1),
     Load("create", window=20),
 ]
+# A machine's speed changes by a tenth from second to second, and hardly within a slice; a load does not take one for a pause.
+SLICE_S, SLICED_TURN_S = 0.04, 1.5
+SLICED_LOADS = [load for load in LOADS if load.op != "getData" and load.window > 1]
 # Until then the oldest snapshots and the log behind them go, as they do all the time under load that lasts; a turn sees that twice.
 LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
 LASTING_S_MAX = 600.0  # of a load that ends by its count
@@ -96,6 +100,52 @@ def compare_loads(former: Path, scale: float) -> None:
             what = f"one {load.op} after the other, p50, µs" if load.connections == 1 else f"{load.op}, {how}, per second"
             pairs, turn_s = (ONE_READ_PAIRS, ONE_READ_TURN_S) if load == ONE_READ else (PAIRS, TURN_S)
             compare(what, [partial(take, ensemble, load, turn_s) for ensemble in ensembles], stage.scaled(pairs, scale))
+
+
+def led_by(ensemble: Ensemble, number: int) -> list[Address]:
+    """Has node 1 or 2 lead, one of which a leader hands over to when all are level; gives where clients go."""
+    while (leader := ensemble.leader()).number != number:
+        leader.stop()
+        ensemble.restart(leader)
+        ensemble.wait_all_serving()
+    return stage.leader_first(ensemble)
+
+
+def rate_of(hosts: list[Address], load: Load, pace: Pace) -> float:
+    """Of one turn."""
+    return over_tcp(hosts)(load, pace, 1).per_second
+
+
+def in_slices(works: Sequence[Callable[[], float]]) -> list[float]:
+    """What each gives, in a process of its own, of which one runs at a time."""
+    with contextlib.ExitStack() as stack:
+        pools = [stack.enter_context(ProcessPoolExecutor(1)) for _ in works]
+        pids = [pool.submit(os.getpid).result() for pool in pools]
+        for pid in pids:
+            stack.callback(os.kill, pid, signal.SIGCONT)
+            os.kill(pid, signal.SIGSTOP)
+        futures = [pool.submit(work) for pool, work in zip(pools, works, strict=True)]
+        turns = cycle(pids)
+        while not all(future.done() for future in futures):
+            pid = next(turns)
+            os.kill(pid, signal.SIGCONT)
+            wait(futures, SLICE_S)
+            os.kill(pid, signal.SIGSTOP)
+        return [future.result() for future in futures]
+
+
+def compare_sliced(former: Path, scale: float) -> None:
+    """Pipelined writes at both versions in the same seconds, for differences of a few percent.
+
+    The same node leads both, since two engines may share a core.  What one does beside its load falls on the other, too."""
+    pace = Pace.at(scale * SLICED_TURN_S / Pace.seconds)
+    with both(former, 3) as ensembles:
+        for load in SLICED_LOADS:
+            pairs = []
+            for number in (1, 2):
+                works = [partial(rate_of, led_by(ensemble, number), load, pace) for ensemble in ensembles]
+                pairs += [in_slices(works) for _ in range(stage.scaled(PAIRS, scale))]
+            tell(f"{load.op} in slices, per second", *zip(*pairs, strict=True))
 
 
 def compare_lasting(former: Path, scale: float) -> None:
@@ -219,6 +269,7 @@ def compare_memory(former: Path, scale: float) -> None:
 
 PARTS = {
     "loads": compare_loads,
+    "sliced": compare_sliced,
     "lasting": compare_lasting,
     "failover": compare_failover,
     "catching-up": compare_catching_up,
