@@ -7,7 +7,7 @@ import pytest
 from fastzk._core.memory.arena import Arena
 from fastzk._core.snapshot.load import SnapshotLoader
 from fastzk._core.snapshot.write import SnapshotEncoder
-from fastzk._core.tree.namespace import format_tree
+from fastzk._core.tree.namespace import digest, format_tree
 from support import _arena_fields as inside
 from support import _tree as tree
 from support.snapshots import new_arena
@@ -22,9 +22,8 @@ def create(arena: Arena, paths: list[bytes]) -> None:
         assert tree.create(arena, path, None, OPEN, 0, 0, 1, 1) == (0, path)
 
 
-def through_a_snapshot(arena: Arena) -> Arena:
+def as_pinned(arena: Arena) -> Arena:
     loaded = new_arena(REGION_BYTES)
-    arena.pin()
     encoder = SnapshotEncoder(arena, 1 << 18)
     loader = SnapshotLoader(loaded, encoder.state)
     for chunk in iter(encoder.next_chunk, None):
@@ -39,7 +38,8 @@ def test_what_is_there_is_found_and_nothing_else(is_loaded: bool) -> None:
     format_tree(arena)
     create(arena, PATHS[:60_000])
     if is_loaded:
-        arena = through_a_snapshot(arena)
+        arena.pin()
+        arena = as_pinned(arena)
     create(arena, PATHS[60_000:])
     assert inside.index_size(arena)[0] == 17
     assert all(tree.find(arena, path) for path in PATHS)
@@ -47,3 +47,18 @@ def test_what_is_there_is_found_and_nothing_else(is_loaded: bool) -> None:
     assert not any(tree.find(arena, b"/x%06d" % number) for number in range(300_000))
     assert all(tree.delete(arena, path, -1, 2) == 0 for path in PATHS[::2])
     assert [path for path in PATHS if tree.find(arena, path)] == PATHS[1::2]
+
+
+def test_chains_stay_short_in_a_tree_that_grows_while_its_snapshot_waits() -> None:
+    arena = new_arena(REGION_BYTES)
+    format_tree(arena)
+    create(arena, PATHS[:1000])
+    before, size = digest(arena), inside.index_size(arena)
+    arena.pin()
+    create(arena, PATHS[1000:2000])
+    assert inside.index_size(arena) == size, "no page is copied for a split before it must be"
+    create(arena, PATHS[2000:50_000])
+    level, split = inside.index_size(arena)
+    assert 25_000 <= 2**level + split < 26_000
+    assert all(tree.find(arena, path) for path in PATHS[:50_000])
+    assert digest(as_pinned(arena)) == before

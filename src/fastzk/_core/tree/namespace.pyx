@@ -6,7 +6,7 @@
 
 The path index is a linear hash table: 2^level buckets, of which the first `split` are split in two; each create that
 brings the load above one splits one more bucket, so no insertion ever waits for a rehash.  A split writes to old znodes, whose
-pages a snapshot would have copied: so none is done while one is taken, and afterwards two at a time.
+pages a snapshot would have copied: so while one is taken none is done below a load of two, and afterwards two at a time.
 
 Rules: a writer function first makes sure of every block it needs and then changes the tree, so an error leaves no trace in
 it; what a request may ask is judged before, by the tree_judge functions and their callers.  A reader function takes each value
@@ -77,6 +77,7 @@ from libc.string cimport memcmp, memcpy, memset
 
 cdef enum:
     LIST_SHRINK_MIN = 60        # children; smaller lists are not worth shrinking
+    LOAD_PINNED_MAX = 2         # znodes for each bucket, while a snapshot is taken
     STAT_SIZE = 68              # as clients get it
 
 FZ_ASSERT(sizeof(acl_t) == ACL_HEAD and sizeof(child_list_t) == LIST_HEAD)
@@ -179,6 +180,7 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
 cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint64_t hash) noexcept nogil:
     """Counts a znode whose fields are complete, and puts it into the index."""
     cdef arena_header_t *header = arena_change_header(a)
+    cdef uint64_t load_max = 1 if a.pin == NULL else LOAD_PINNED_MAX
     cdef ref_t *bucket
     cdef int _i
     bucket = arena_change_bucket(a, bucket_of(header.index_level, header.index_split, <uint32_t>hash))
@@ -190,10 +192,9 @@ cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint64_t hash) noexcept 
     if znode.data:
         header.data_bytes += znode.data_size
     digest_put(a, znode, hash, True)
-    if a.pin == NULL:
-        for _i in range(2):
-            if header.znode_count > (<uint64_t>1 << header.index_level) + header.index_split:
-                split_bucket(a)
+    for _i in range(2):
+        if header.znode_count > load_max * ((<uint64_t>1 << header.index_level) + header.index_split):
+            split_bucket(a)
 
 
 cdef bint make_room_for_child(arena_t *a, ref_t parent_ref) noexcept nogil:
