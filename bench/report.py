@@ -35,7 +35,10 @@ def parsed(words: list[str] | None) -> argparse.Namespace:
     page.add_argument("--markdown", type=Path, default=ROOT / "docs" / "performance.md", help="its plots get a directory beside it")
     for each in (run, one, page):
         each.add_argument("--figures", type=Path, default=BOOK, help="the file of the figures")
-    return parser.parse_args(words)
+    options = parser.parse_args(words)
+    if options.command == "page" and options.figures != BOOK and not options.figures.exists():
+        page.error(f"--figures {options.figures}: there is no such file; `python bench/report.py run` makes one")
+    return options
 
 
 def main(words: list[str] | None = None) -> int:

@@ -218,6 +218,7 @@ def test_a_run_of_some_scenarios_leaves_the_others_on_the_page(tmp_path: Path) -
     assert "f00d: versus |" in page
     assert kept_in(tmp_path) == {"idle": [100.0], "versus": [300.0], "machine": [300.0]}
     assert made(tmp_path / "first.jsonl", tmp_path).markdown == page, "a book that was left in a clone is older than what is kept"
+    (tmp_path / "none.jsonl").touch()
     assert made(tmp_path / "none.jsonl", tmp_path).markdown == page
 
 
@@ -241,14 +242,22 @@ def test_the_page_of_the_repository_is_what_its_figures_give(tmp_path: Path) -> 
     """Nothing in it is written by hand.  `make bench-page` makes it anew."""
     docs = report.ROOT / "docs"
     shutil.copytree(docs / "performance", tmp_path / "docs" / "performance")
+    (tmp_path / "none.jsonl").touch()
     again = made(tmp_path / "none.jsonl", tmp_path)
     assert again.markdown == (docs / "performance.md").read_text()
     assert set(again.plots) == {path.stem for path in (docs / "performance").glob("*.svg")}
 
 
 def test_without_figures_the_page_says_how_to_get_them(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "none.jsonl").touch()
     assert report.main(["page", "--figures", str(tmp_path / "none.jsonl"), "--markdown", str(tmp_path / "x.md")]) == 1
     assert "report.py run" in capsys.readouterr().err
+
+
+def test_a_mistyped_file_of_figures_is_not_taken_for_an_empty_one(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        report.main(["page", "--figures", str(tmp_path / "figurs.jsonl"), "--markdown", str(tmp_path / "x.md")])
+    assert "figurs.jsonl: there is no such file" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
