@@ -23,7 +23,7 @@ from fastzk import Client
 from fastzk.bench.load import Workload
 from fastzk.bench.load import run as run_load
 from fastzk.limits import SNAPSHOT_ENTRIES, SNAPSHOTS_KEPT
-from fastzk.testing.ensemble import Address, Ensemble, Node, node_command
+from fastzk.testing.ensemble import Address, Ensemble, Node, node_command, wait_for
 from scenarios import failover, memory, restart
 from support.aged import first_read, grow
 from turns import Load, Outcome, Pace, let_disks_rest, over_tcp
@@ -44,8 +44,9 @@ LOADS = [
     Load("setData", connections=1, window=1),
     Load("create", window=20),
 ]
-# A machine's speed changes by a tenth from second to second, and hardly within a slice; a load does not take one for a pause.
+# A machine's speed changes by a tenth from second to second, and hardly within a slice; a leader does not take one for a pause.
 SLICE_S, SLICED_TURN_S = 0.04, 1.5
+LEAD_S_MAX = 120.0
 SLICED_LOADS = [load for load in LOADS if load.op != "getData" and load.window > 1]
 # Until then the oldest snapshots and the log behind them go, as they do all the time under load that lasts; a turn sees that twice.
 LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
@@ -103,11 +104,18 @@ def compare_loads(former: Path, scale: float) -> None:
 
 
 def led_by(ensemble: Ensemble, number: int) -> list[Address]:
-    """Has node 1 or 2 lead, one of which a leader hands over to when all are level; gives where clients go."""
-    while (leader := ensemble.leader()).number != number:
-        leader.stop()
-        ensemble.restart(leader)
-        ensemble.wait_all_serving()
+    """Has node 1 or 2 lead, one of which a leader hands over to when all are level; gives where clients go.
+
+    Raises TimeoutError when others keep the lead."""
+
+    def leads() -> bool:
+        if (leader := ensemble.leader()).number != number:
+            leader.stop()
+            ensemble.restart(leader)
+            ensemble.wait_all_serving()
+        return leader.number == number
+
+    wait_for(leads, LEAD_S_MAX, f"node {number} to lead")
     return stage.leader_first(ensemble)
 
 
