@@ -7,10 +7,13 @@ handshakes, the greeting and the farewell too.  Longer series, with many writes 
 n-th frame.
 
 A lost write would be a number that is missing, one done twice a gap in the names or a BadVersionError; an answer that is not the
-first one has another Stat than the znode."""
+first one has another Stat than the znode.  Reads between writes show those before them and no other, or fail."""
 
+import asyncio
+import contextlib
 import itertools
 import tempfile
+import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -18,8 +21,12 @@ from typing import Any
 
 import pytest
 
-from fastzk import Client, limits
+from fastzk import AsyncClient, Client, limits
+from fastzk.client import many, pages
 from fastzk.data import ZnodeStat
+from fastzk.errors import ConnectionLoss
+from fastzk.recipes import TreeCache
+from fastzk.testing.ensemble import wait_for
 from support.cutting import Fate, FrameCutter, Sender
 from support.engine import TinyEngine
 
@@ -119,3 +126,95 @@ def test_connections_may_break_again_and_again(
 
             proxy = run(servers, judge, decide, MANY_WRITES, 20)
             assert proxy.cuts > 1, f"{fate} at every {every}. frame"
+
+
+# ---- reads with writes behind them
+
+
+@contextlib.contextmanager
+def losing(servers: list[tuple[str, int]], monkeypatch: pytest.MonkeyPatch, every: int = 7) -> Iterator[str]:
+    """The address of a proxy that loses every n-th frame of a server with its connection."""
+    monkeypatch.setattr(limits, "BACKOFF_FIRST_S", 0.001)
+    monkeypatch.setattr(limits, "BACKOFF_MAX_S", 0.01)
+    monkeypatch.setattr(limits, "READ_TRIES_MAX", 1000)
+
+    def decide(sender: Sender, number: int) -> Fate:
+        return Fate.LOST if sender is Sender.SERVER and number % every == every - 1 else Fate.PASSES
+
+    with FrameCutter(servers, decide) as proxy:
+        yield "{}:{}".format(*proxy.address)
+    assert proxy.cuts > 1
+
+
+def test_a_read_shows_no_write_behind_it(servers: list[tuple[str, int]], judge: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    path, still = judge.create(f"/series-{next(_numbers)}"), judge.create(f"/series-{next(_numbers)}", b"still")
+    lost = 0
+    with losing(servers, monkeypatch) as hosts, Client(hosts, timeout=SESSION_S) as client:
+        client.sync("/")
+        for _ in range(20):
+            asked = [(client.set_async(path, b""), client.get_async(path), client.get_async(still)) for _ in range(10)]
+            for written, read, unchanged in asked:
+                assert unchanged.get(timeout=WAIT_S)[0] == b"still"
+                if isinstance(read.exception, ConnectionLoss):
+                    lost += 1
+                else:
+                    assert read.get()[1] == written.get()
+    assert lost
+    assert judge.get(path)[1].version == 200
+
+
+def test_a_task_is_not_failed_for_the_writes_of_others(
+    servers: list[tuple[str, int]], judge: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = judge.create(f"/series-{next(_numbers)}")
+
+    async def story(hosts: str) -> None:
+        async with AsyncClient(hosts, timeout=SESSION_S) as client:
+            for _ in range(20):
+                await asyncio.gather(*(call for _ in range(10) for call in (client.get(path), client.set(path, b""))))
+
+    with losing(servers, monkeypatch) as hosts:
+        asyncio.run(story(hosts))
+    assert judge.get(path)[1].version == 200
+
+
+def test_what_is_read_ahead_is_not_failed_for_writes(
+    servers: list[tuple[str, int]], judge: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pages, "PAGE", 2)
+    path = judge.create(f"/series-{next(_numbers)}")
+    names = [judge.create(f"{path}/{number}").rpartition("/")[2] for number in range(60)]
+    with losing(servers, monkeypatch) as hosts, Client(hosts, timeout=SESSION_S) as client:
+        client.sync("/")
+        listed = []
+        for name in client.iter_children(path):
+            ahead = [*many.get(client, [path]), *many.get_acls(client, [path])]
+            client.set(path, b"")
+            assert [read.exception for read in ahead] == [None, None]
+            listed.append(name)
+    assert sorted(listed) == sorted(names)
+
+
+def test_a_copy_of_a_tree_is_not_failed_for_writes_of_other_functions(
+    servers: list[tuple[str, int]], judge: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It would wait for the next connection: of one that a node has sent it to it hears nothing."""
+    path = judge.create(f"/series-{next(_numbers)}")
+    fates: list[Fate] = []
+    has_written = threading.Event()
+
+    def decide(sender: Sender, number: int) -> Fate:
+        fate = fates.pop(0) if sender is Sender.SERVER and fates else Fate.PASSES
+        assert fate is Fate.PASSES or has_written.wait(WAIT_S)
+        return fate
+
+    with FrameCutter(servers, decide) as proxy, Client("{}:{}".format(*proxy.address), follow_members=False) as client:
+        client.sync("/")
+        with TreeCache(client, path) as tree:
+            client.add_watch(path, lambda event: (client.create_async(f"{path}-", sequence=True), has_written.set()), True)
+            reads, get_async = [], client.get_async
+            monkeypatch.setattr(client, "get_async", lambda path: reads.append(get_async(path)) or reads[-1])
+            fates += [Fate.PASSES, Fate.LOST]  # the event, and the answer to the copy's read
+            judge.set(path, b"new")
+            wait_for(lambda: tree.get_data(path).data == b"new", WAIT_S, "the new data")
+    assert (proxy.cuts, reads[0].exception) == (1, None)

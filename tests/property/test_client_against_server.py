@@ -4,11 +4,13 @@ move, when entries are applied, which connection is cut and what is lost with it
 
   every call is answered once        a write is done once, in the order of asking, and does not fail while the session lives
   zxids of answers never fall        a write that failed since the session was over was done at most once
+  a read shows the writes before it, and none of those behind it
   a watch is told of the first change after it was set, whatever was cut in between, and before an answer shows the change"""
 
 from random import Random
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -271,6 +273,7 @@ def check(world: World) -> None:
             done.add(name)
         else:
             assert done <= set(outcome.value), "a read misses what was done before it"
+            assert all(int(name[1:]) < call.token for name in outcome.value if name in made), "a read shows a write behind it"
             if call.function is not None:
                 armed[world.numbers[call.token]] = outcome.zxid
     assert len(world.session.watches) == len(armed), "an armed watch has fired, or is armed still"
@@ -305,6 +308,19 @@ def test_the_story_reaches_what_it_is_about() -> None:
     check(world)
     assert world.sessions_lost == 1
     assert [outcome[1].type for outcome in world.order if not isinstance(outcome, Answer)] == [EventType.CHILD, EventType.NONE]
+
+
+@pytest.mark.parametrize(("is_done", "error"), [(True, ConnectionLoss), (False, type(None))])
+def test_a_read_fails_when_the_write_behind_it_was_done(is_done: bool, error: type) -> None:
+    world = World()
+    world.tick()
+    world.read()
+    world.settle()
+    for step in ["read", "write", *(["send", "apply"] if is_done else ["drop", "send"]), "cut"]:
+        world.step(step)
+    world.settle()
+    check(world)
+    assert [type(answer.error) for answer in world.order[-2:]] == [error, type(None)]
 
 
 def test_a_client_that_is_moved_goes_on_unnoticed() -> None:

@@ -175,6 +175,8 @@ class Memory:
 @given(st.lists(st.tuples(st.integers(0, 3), st.integers(0, 300)), max_size=40))
 def test_every_write_is_done_once_and_in_order_however_much_is_lost(steps: list[tuple[int, int]]) -> None:
     script, memory = Script(version=1).connect(), Memory()
+    script.submit(get())
+    script.receive(memory.reply(script, *script.sent()[0]))  # from here on every Stat is older than an answer
     wire: list[tuple[records.RequestHeader, Any]] = []
     replies: list[bytes] = []
     asked: list[str] = []

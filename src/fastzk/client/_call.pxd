@@ -30,6 +30,8 @@ cdef class Call:
     cdef public int32_t xid         # under which it is sent, 0 before the first time
     cdef public int tries           # how often it was sent
     cdef public double sent_at      # when that was last, or earlier
+    cdef readonly unsigned long thread  # that has asked
+    cdef readonly object doubt      # of a read that writes may have overtaken (unanswered.py); None
 
     # Larger than every server takes: why it failed is not in the error's number alone.
     cdef inline bint is_large(self) noexcept:
@@ -61,6 +63,7 @@ cdef class AsyncResult:
     cdef list steps                 # of the client itself: these run at once, in the thread that completes
     cdef list failure_links         # as links, but only when it fails
     cdef bint is_ready
+    cdef bint is_unordered          # see in_any_order()
     cdef bint is_quick              # making its value does not run the interpreter
 
     # True when its completion runs functions, which threads of callers must not do in the middle of a message.

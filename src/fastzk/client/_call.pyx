@@ -1,9 +1,10 @@
 """What a call is made of: see _call.pxd for the rules, call.py and results.py for what each is for."""
 
 cimport cython
+from cpython.pythread cimport PyThread_get_thread_ident
 from fastzk._core.codes cimport (
-    ERR_BAD_ARGUMENTS, ERR_SYSTEM, OPCODE_AUTH, OPCODE_CLOSE_SESSION, OPCODE_SASL, OPCODE_SYNC, OPERATION_LOCAL, OPERATION_READ,
-    OPERATION_WRITE, operation_kind)
+    ERR_BAD_ARGUMENTS, ERR_SYSTEM, OPCODE_AUTH, OPCODE_CLOSE_SESSION, OPCODE_SASL, OPCODE_SYNC, OPCODE_WHO_AM_I, OPERATION_LOCAL,
+    OPERATION_READ, OPERATION_WRITE, operation_kind)
 from fastzk.client._clock cimport monotonic_s
 from libc.stdint cimport int64_t
 
@@ -59,6 +60,7 @@ cdef class Call:
         self.function = function
         self.removes = removes
         self.is_own = is_own
+        self.thread = <unsigned long>PyThread_get_thread_ident()
         self.is_logged = operation_kind(op) == OPERATION_WRITE or op == OPCODE_CLOSE_SESSION
         self.is_plain = function is None and removes is None and not is_own and op != OPCODE_AUTH and op != OPCODE_SASL
         if not self.is_plain:
@@ -71,6 +73,18 @@ cdef class Call:
         """It may be done twice without harm."""
         cdef int kind = operation_kind(self.op)
         return kind == OPERATION_READ or kind == OPERATION_LOCAL or self.op == OPCODE_SYNC
+
+    @property
+    def is_ordered_read(self):
+        """It shows the tree, and must not show what its thread has asked for behind it."""
+        if operation_kind(self.op) != OPERATION_READ or self.op == OPCODE_WHO_AM_I or self.is_own:
+            return False
+        return not (type(self.token) is AsyncResult and (<AsyncResult>self.token).is_unordered)
+
+    def put_in_doubt(self, doubt not None):
+        """The session is to look at its answer."""
+        self.doubt = doubt
+        self.is_plain = self.is_watching = False
 
     def failure(self, int err):
         """The exception for the error of its reply."""
@@ -178,6 +192,11 @@ cdef class AsyncResult:
         what = "" if self.path is None else f"{self.path}: "
         return ClientTimeoutError(
             f"{what}no answer within {timeout:.3g} s; the request is not taken back: a write may have been done, or be done yet")
+
+    def in_any_order(self):
+        """This result, of a read that may show what its thread asks for later: so no lost connection makes it fail."""
+        self.is_unordered = True
+        return self
 
     def on_ready(self, step):
         """Has a step of the client's own run in the thread that completes this: it must neither block nor raise."""

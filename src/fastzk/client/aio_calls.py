@@ -69,6 +69,7 @@ class AsyncCalls:
     async def result(self, result: AsyncResult[_T], timeout: float | None = None) -> _T:
         """What an _async call of the client below gives.  Raises what that call does, and ClientTimeoutError."""
         if not result.ready():
+            result.in_any_order()  # what this thread asks for meanwhile is other tasks'
             if timeout is None:
                 await self.loop.until(result.on_ready)
             else:

@@ -49,7 +49,7 @@ class Following:
         result: AsyncResult[tuple[bytes, ZnodeStat]] = self._lane.ask(
             OpCode.GET_DATA, request, self._path, values.data_and_stat, WatchKind.DATA, self.on_event
         )
-        result.on_ready(self._learn)
+        result.in_any_order().on_ready(self._learn)
 
     def on_event(self, event: WatchedEvent) -> None:
         """The members have changed, or the watch is gone."""

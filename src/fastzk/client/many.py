@@ -5,6 +5,7 @@ Writes and lists go in groups, each a multi: less work at both ends; and a serve
 client and no more, which may have to wait for a disk.  A group that fails as a whole is asked for again, each of its calls alone:
 so what becomes of each is what it would be without groups.
 
+Rule: a read may show writes that are asked for behind it: who reads ahead while he writes wants no order.
 Rule: what is wrong with a path is raised here, all else belongs to the znode that it is for."""
 
 import struct
@@ -44,13 +45,13 @@ def _wait(result: AsyncResult[Any]) -> None:
 def get(client: Caller, paths: Iterable[str]) -> list[AsyncResult[tuple[bytes, ZnodeStat]]]:
     """The data and Stat of each."""
     ask, chroot, body, finish = client._asking(), client.chroot, values.path_flag, values.data_and_stat
-    return [ask(_GET_DATA, body(chroot, path, False), path, finish) for path in _checked(client, paths)]
+    return [ask(_GET_DATA, body(chroot, path, False), path, finish).in_any_order() for path in _checked(client, paths)]
 
 
 def get_acls(client: Caller, paths: Iterable[str]) -> list[AsyncResult[tuple[list[ACL], ZnodeStat]]]:
     """The ACL and Stat of each."""
     ask, chroot, body, finish = client._asking(), client.chroot, values.path_flag, values.acls_and_stat
-    return [ask(_GET_ACL, body(chroot, path, None), path, finish) for path in _checked(client, paths)]
+    return [ask(_GET_ACL, body(chroot, path, None), path, finish).in_any_order() for path in _checked(client, paths)]
 
 
 def get_children(client: Caller, paths: Iterable[str], wait: _Wait = _wait) -> Iterator[Sequence[str] | FastzkError]:

@@ -75,7 +75,7 @@ class Pages:
         client = self._client
         body = values.path_flag(client.chroot, self._path, watch is not None) + _PLACE.pack(before, PAGE)
         kind = None if watch is None else WatchKind.CHILD
-        return client._ask(_GET_CHILDREN2, body, self._path, _page_of, kind, watch)
+        return client._ask(_GET_CHILDREN2, body, self._path, _page_of, kind, watch).in_any_order()  # it is asked for ahead
 
 
 async def names_awaited(calls: "AsyncCalls", pages: Pages) -> AsyncIterator[str]:

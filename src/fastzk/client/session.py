@@ -9,12 +9,10 @@ changes and drops the one before, sends what take_message() gives, hands in what
 
 Rules:
   * Replies come in the order of the calls (Z5), with zxids that never fall; a server that breaks this is left.
-  * A call that was not sent waits for the next connection.  What was sent and is unanswered is sent again, in its order and
-    under its old xid, before what waits: see _on_unanswered.  A write only to a server that remembers results
-    (protocolVersion 1), so that it is done once (Z10); with another one it fails with ConnectionLoss, for it may have been done.
+  * A call that was not sent waits for the next connection.  What was sent and is unanswered: unanswered.py.
   * A connection begins with who we are and what we watch (the prelude), before any call: the next server knows neither.
   * Watches outlive connections and end with the session, with an event of type NONE (watching.py).
-  * A server may send us to another one.  Nobody is told of that unless it fails; see _move.
+  * A server may send us to another one.  No listener is told of that unless it fails; see _move.
   * Nothing waits for ever: without a connection for as long as a session lives, what waits fails (ConnectionLoss)."""
 
 import struct
@@ -24,6 +22,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any
 
 from fastzk import limits
+from fastzk.client import unanswered
 from fastzk.client._pipeline import Pipeline
 from fastzk.client.call import Answer, Call, Outcome, StateChange
 from fastzk.client.hosts import Address, HostRing, parse_hosts
@@ -31,7 +30,6 @@ from fastzk.client.retry import Backoff
 from fastzk.client.watching import SessionWatches
 from fastzk.defs import PASSWORD_SIZE, KeeperState, OpCode, Xid
 from fastzk.errors import (
-    AnswerLostError,
     AuthFailedError,
     ConfigurationError,
     ConnectionClosedError,
@@ -355,22 +353,9 @@ class Session:
         is_less = self._takes < self.flow.request_bytes_max
         self.flow.is_remembered, self.flow.request_bytes_max = self._remembers, self._takes
         if is_less or not self.flow.is_remembered:
-            self._fail_unfit()
+            self._fail_each(unanswered.take_unfit(self.flow))
         self._begin_prelude()
         self._outcomes.append(StateChange(KeeperState.CONNECTED, f"session {self.session_id:#x} at {self.address}"))
-
-    def _fail_unfit(self) -> None:
-        """What is too large for this server; and writes that an earlier one left unanswered, when this one would do them again."""
-        again = []
-        for call in self.flow.queue:
-            excess = self.flow.excess(call.body)
-            if call.tries and not call.is_repeatable and (excess is not None or not self.flow.is_remembered):
-                self._fail(call, _loss_of(call))
-            elif excess is not None:
-                self._fail(call, excess)
-            else:
-                again.append(call)
-        self.flow.queue = deque(again)
 
     def _begin_prelude(self) -> None:
         prelude: list[Call] = []
@@ -414,7 +399,7 @@ class Session:
         else:
             self._become_idle(now + self._backoff.next_s())
         self._give_up_at = now + self.timeout_s
-        self._on_unanswered()
+        self._fail_each(unanswered.take_back(self.flow))
         self._outcomes.append(StateChange(KeeperState.CONNECTING, reason))
 
     def _move(self, address: Address, now: float) -> None:
@@ -431,7 +416,7 @@ class Session:
             self._is_moving = True
             self._give_up_at = now + self.timeout_s
             self._move_by = now + self._ping_s
-            self._on_unanswered()
+            self._fail_each(unanswered.take_back(self.flow))
         self.hosts.prefer(address)
         self._become_idle(now)
 
@@ -453,21 +438,6 @@ class Session:
         self.phase = Phase.IDLE
         self.address = None
         self._retry_at = retry_at
-
-    def _on_unanswered(self) -> None:
-        """What becomes of the calls that were sent and not answered: the one place that decides it."""
-        while self.flow.queue and self.flow.queue[0].is_own:
-            self.flow.queue.popleft()  # the next connection has a prelude of its own
-        again: list[Call] = []
-        for call in self.flow.pending:
-            if call.tries < limits.READ_TRIES_MAX if call.is_repeatable else self.flow.is_remembered:
-                if not call.is_own:
-                    again.append(call)
-            else:
-                self._fail(call, AnswerLostError(call.path or "") if call.is_repeatable else _loss_of(call))
-        self.flow.pending.clear()
-        self.flow.logged_count = 0
-        self.flow.queue.extendleft(reversed(again))
 
     # ---- an open connection
 
@@ -524,6 +494,8 @@ class Session:
                 # It would be as malformed on every other connection, so it is not tried again.
                 self._fail(call, MarshallingError(f"reply to {call.path}: {fault}"))
                 raise
+        if call.doubt is not None:
+            value, error = unanswered.judged(call, call.doubt, value, error)
         if not call.is_plain:
             error = self._on_special_reply(call, error)
         if not call.is_own:
@@ -562,10 +534,10 @@ class Session:
         self._ended_with = error
         is_closed = state is KeeperState.CLOSED
         for call in self.flow.pending:
-            self._fail(call, _loss_of(call) if is_closed else error(reason))
+            self._fail(call, unanswered.loss_of(call) if is_closed else error(reason))
         for call in self.flow.queue:
             may_be_done = call.tries and not call.is_repeatable
-            self._fail(call, _loss_of(call) if is_closed and may_be_done else error(reason))
+            self._fail(call, unanswered.loss_of(call) if is_closed and may_be_done else error(reason))
         self.flow.pending.clear()
         self.flow.queue.clear()
         self._outcomes.append(StateChange(state, reason))
@@ -574,6 +546,10 @@ class Session:
     def _fail(self, call: Call, error: FastzkError) -> None:
         if not call.is_own:
             self._outcomes.append(Answer(call, None, error, 0))
+
+    def _fail_each(self, failed: unanswered.Failed) -> None:
+        for call, error in failed:
+            self._fail(call, error)
 
     def _fail_all(self, calls: deque[Call], error: Callable[[str], FastzkError], reason: str) -> None:
         for call in calls:
@@ -593,7 +569,3 @@ def _address_in(record: bytes) -> Address:
     except (ConfigurationError, ValueError) as error:
         raise ProtocolError(f"it sends us to {text!r}") from error
     return address
-
-
-def _loss_of(call: Call) -> ConnectionLoss:
-    return ConnectionLoss(call.path) if call.path else ConnectionLoss()

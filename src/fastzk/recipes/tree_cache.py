@@ -192,7 +192,7 @@ class TreeCache:
     def _look(self, path: str, is_whole: bool = False) -> None:
         """Reads a znode; all below it, too, if it is to be whole."""
         self._awaited += is_whole
-        self.client.get_async(path).rawlink(partial(self._on_data, path, is_whole))
+        self.client.get_async(path).in_any_order().rawlink(partial(self._on_data, path, is_whole))
 
     def _on_data(self, path: str, is_whole: bool, read: AsyncResult[tuple[bytes, ZnodeStat]]) -> None:
         if self._fault is not None:
@@ -202,7 +202,7 @@ class TreeCache:
             self._put(NodeData(path, data, stat))
             if is_whole and stat.children_count and self._is_inside(paths.join(path, "child")):
                 self._awaited += 1
-                self.client.get_children_async(path).rawlink(partial(self._on_names, path))
+                self.client.get_children_async(path).in_any_order().rawlink(partial(self._on_names, path))
             elif is_whole:
                 self._keep(path, ())
         except FastzkError as error:
