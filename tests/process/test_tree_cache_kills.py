@@ -8,6 +8,7 @@ import contextlib
 import random
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -110,3 +111,21 @@ def test_a_copy_is_right_after_all(ensemble: Ensemble) -> None:
             assert len(real) > 1, "a tree that is empty shows nothing"
             wait_for(lambda real=real: heard == real, WAIT_S, "the copy to be right")
             assert {path: data.data for path in PATHS if (data := tree.get_data(path))} == real
+
+
+def test_a_copy_is_right_after_its_node_has_sent_it_on(ensemble: Ensemble) -> None:
+    """As in a rolling restart.  Each znode is made once, so nothing tells later of one that came while the client moved."""
+    used, *others = ensemble.followers()
+    hosts = [used.native_host, *(node.native_host for node in others)]
+    with Client(ensemble.leader().native_host) as writer, Client(hosts, randomize_hosts=False) as client:
+        writer.create("/tree")
+        with TreeCache(client, "/tree") as tree, ThreadPoolExecutor(1) as thread:
+            port = client.server_info().port
+            stopping = thread.submit(used.stop)
+            while not stopping.done():
+                for made in [writer.create_async("/tree/n-", sequence=True) for _ in range(3)]:
+                    made.get()
+            assert client.exists("/tree")
+            assert client.server_info().port != port
+            real = set(writer.get_children("/tree"))
+            wait_for(lambda: tree.get_children("/tree") == real, WAIT_S, "the copy to be right")

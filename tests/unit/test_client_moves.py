@@ -7,7 +7,8 @@ from fastzk import limits
 from fastzk.client.call import Answer, StateChange
 from fastzk.client.hosts import Address
 from fastzk.client.session import Phase
-from fastzk.defs import KeeperState, Xid
+from fastzk.client.watches import WatchKind
+from fastzk.defs import KeeperState, OpCode, Xid
 from fastzk.wire import records
 from fastzk.wire.jute import STRING, encode_fields
 from support.client_script import DATA_REPLY, SESSION_ID, Script, get, put
@@ -68,6 +69,22 @@ def test_a_client_moves_and_nobody_is_told() -> None:
     outcomes = script.take()
     assert [outcome.call for outcome in outcomes if isinstance(outcome, Answer)] == [write, read]
     assert [outcome.state for outcome in outcomes if isinstance(outcome, StateChange)] == [KeeperState.CONNECTED], "as before"
+
+
+@pytest.mark.parametrize("is_armed", [True, False])
+@pytest.mark.parametrize("kind", [WatchKind.PERSISTENT, WatchKind.RECURSIVE])
+def test_who_has_a_persistent_watch_is_told(kind: WatchKind, is_armed: bool) -> None:
+    """Also while it is unanswered: a write behind it may be done, and its event lost."""
+    script = Script(version=1).connect()
+    script.submit(records.AddWatch("/a", int(kind is WatchKind.RECURSIVE)), watch=kind, function=print)
+    script.sent()
+    if is_armed:
+        script.receive(script.reply(1, records.encode_reply(OpCode.ADD_WATCH, 0)))
+    script.take()
+    script.receive(move("elsewhere:7"))
+    script.connect()
+    assert script.session.address == Address("elsewhere", 7)
+    assert states(script) == [KeeperState.CONNECTING, KeeperState.CONNECTED]
 
 
 def test_a_move_that_fails_is_a_lost_connection_and_ends_soon() -> None:

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from fastzk.defs import PASSWORD_SIZE, Xid
+from fastzk.defs import PASSWORD_SIZE, WatcherType, Xid
 from fastzk.wire import frames, records
 from fastzk.wire.jute import STRING, decode_fields
 from support.serving import Node, connect_request
@@ -117,6 +117,22 @@ def test_connections_of_zookeepers_protocol_are_closed_once_for_each_session() -
     assert sorted(crowded.server.state(slot) for slot in slots) == [OPEN, CLOSING, CLOSING]
     assert crowded.server.send_clients_on(2, are_native=False) == 1
     assert {crowded.server.state(slot) for slot in crowded.crowd} == {OPEN}
+
+
+@pytest.mark.parametrize("mode", [0, 1], ids=["persistent", "recursive"])
+@pytest.mark.parametrize("wire", [NATIVE, TCP])
+def test_who_has_a_persistent_watch_stays_for_as_long(wire: int, mode: int) -> None:
+    """It would miss what happens while he moves."""
+    crowded = Crowded()
+    crowded.server.placement.know([])
+    slot = crowded.enter(wire, native_request(REMEMBERS | FOLLOWS) if wire == NATIVE else connect_request(), b"10.0.0.1")
+    crowded.server.placement.know([(0, "empty:2281")])
+    asked = [(records.AddWatch("/", mode), 0), (records.RemoveWatches("/", WatcherType.ANY), 1)]
+    for xid, (request, moved) in enumerate(asked, 1):
+        record = records.RequestHeader(xid, request.op).encode() + records.encode_request(request)
+        crowded.server.take_bytes(slot, frames.frame(record), crowded.node.now_ms)
+        crowded.server.output_sent(slot, len(crowded.server.output(slot)))
+        assert crowded.server.send_clients_on(1, are_native=wire == NATIVE) == moved
 
 
 def test_a_node_that_ends_sends_all_on_whatever_they_wait_for() -> None:

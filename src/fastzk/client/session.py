@@ -12,7 +12,7 @@ Rules:
   * A call that was not sent waits for the next connection.  What was sent and is unanswered: unanswered.py.
   * A connection begins with who we are and what we watch (the prelude), before any call: the next server knows neither.
   * Watches outlive connections and end with the session, with an event of type NONE (watching.py).
-  * A server may send us to another one.  No listener is told of that unless it fails; see _move.
+  * A server may send us to another one.  As a rule no listener is told of that; see _move.
   * Nothing waits for ever: without a connection for as long as a session lives, what waits fails (ConnectionLoss)."""
 
 import struct
@@ -406,7 +406,7 @@ class Session:
         """The server asks us to go on at another one, which has fewer clients.
 
         The session has just been heard of, so it lives for longer than the attempt may take: until that has failed we are still
-        connected as far as anybody else is concerned."""
+        connected as far as anybody else is concerned.  But who has a persistent watch must know that it may miss something."""
         if self._close_call is not None:
             return
         if self.phase is Phase.GREETING and self._is_sent:
@@ -416,6 +416,8 @@ class Session:
             self._is_moving = True
             self._give_up_at = now + self.timeout_s
             self._move_by = now + self._ping_s
+            if self.watches.has_persistent or any(call.op == OpCode.ADD_WATCH for call in self.flow.pending):
+                self._outcomes.append(StateChange(KeeperState.CONNECTING, f"{self.address} sends us to {address}"))
             self._fail_each(unanswered.take_back(self.flow))
         self.hosts.prefer(address)
         self._become_idle(now)

@@ -76,6 +76,11 @@ class WatchTable:
         """Those of a kind, for compiled code to add to: the same dict for as long as the table lives."""
         return self._waiting[kind]
 
+    @property
+    def has_persistent(self) -> bool:
+        """True when there is one that the next server does not tell what it has missed."""
+        return any(self._waiting[kind] for kind in _PERSISTENT_KINDS)
+
     def add(self, kind: WatchKind, path: str, function: WatchFunction) -> None:
         """The server has armed the watch."""
         self._waiting[kind].setdefault(path, {})[function] = None

@@ -15,7 +15,8 @@ waits.
 
 Rule: who is refused for what another node might grant gets no answer (the client tries the next one); who is refused for good
 (a wrong password, a session that is over) gets a response of zeros.
-Rule: nobody is sent to another node who was sent here, and of ZooKeeper's clients only who has no session yet."""
+Rule: nobody is sent to another node who was sent here, and of ZooKeeper's clients only who has no session yet.
+Rule: for balance nobody is moved who has a persistent watch: it would miss what happens meanwhile."""
 
 from collections.abc import Iterable
 
@@ -32,6 +33,7 @@ from fastzk._core.memory.layout cimport (
 from fastzk.node.worker.placement cimport WAY_ANY, WAY_NATIVE, WAY_TLS, place_t
 from fastzk.node.worker.connection_table cimport (
     CONNECTION_OPEN, CONNECTION_WAITING, WIRE_NATIVE, WIRE_TCP, WORKERS_APART)
+from fastzk.node.worker.watches cimport watches_has_lasting
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy
 
@@ -310,6 +312,8 @@ cdef class SessionOpen(Slots):
             self.next_moved = self.next_moved + 1 if self.next_moved + 1 < self.slots_used else 0
             c = self.at(self.next_moved)
             if c.state != CONNECTION_OPEN or c.is_ending or buffer_live(&c.input) or not connection_is_done(c):
+                continue
+            if watches_has_lasting(self.watches, self.next_moved):
                 continue
             if is_native:
                 if not c.follows:

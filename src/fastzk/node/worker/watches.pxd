@@ -45,6 +45,7 @@ ctypedef struct watch_t:        # one watch; links are its numbers, 0 is none
 ctypedef struct watch_owner_t:  # one connection
     uint32_t first
     uint32_t data_paths         # paths it has in the data table
+    uint32_t lasting_count      # its persistent and recursive watches
     uint32_t is_fired           # already in `fired`; 0 outside watches_fire
 
 
@@ -85,6 +86,8 @@ cdef int32_t watches_fire(watches_t *w, const char *path, uint32_t size, int eve
                           const int32_t **fired) noexcept nogil
 # Forgets a connection's watches, in time that grows with their number only.
 cdef void watches_drop(watches_t *w, int32_t connection) noexcept nogil
+# True if the connection has a persistent or recursive watch.
+cdef bint watches_has_lasting(const watches_t *w, int32_t connection) noexcept nogil
 # The (connection, path) pairs of both tables: what ZooKeeper calls the number of watches.
 cdef uint64_t watches_count(const watches_t *w) noexcept nogil
 cdef uint64_t watches_count_of(const watches_t *w, int kind) noexcept nogil

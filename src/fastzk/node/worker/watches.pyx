@@ -210,6 +210,7 @@ cdef void watch_add(watches_t *w, uint32_t ref, uint32_t connection, uint32_t pl
     if tables & IN_CHILD:
         w.pairs[TABLE_CHILD] += 1
     w.kind_counts[place] += 1
+    of_owner.lasting_count += place >= PERSISTENT
     w.first_free = watch.hash_next
     watch.zxid = zxid
     watch.path = ref
@@ -257,6 +258,7 @@ cdef void watch_remove(watches_t *w, uint32_t number) noexcept nogil:
     watch.hash_next = w.first_free
     w.first_free = number
     w.kind_counts[place] -= 1
+    of_owner.lasting_count -= place >= PERSISTENT
     if w.kind_counts[RECURSIVE] == 0:
         w.recursive_size_max = 0
     tables = tables_of(place) & ~tables_held(w, ref, connection)
@@ -363,6 +365,10 @@ cdef bint watches_remove(watches_t *w, const char *path, uint32_t size, int type
     if was_there and not path_is_watched(path_at(&w.paths, ref)):
         path_remove(&w.paths, ref)
     return was_there
+
+
+cdef bint watches_has_lasting(const watches_t *w, int32_t connection) noexcept nogil:
+    return <uint32_t>connection < w.owner_room and w.owners[connection].lasting_count > 0
 
 
 cdef void watches_drop(watches_t *w, int32_t connection) noexcept nogil:
