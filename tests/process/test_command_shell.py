@@ -53,6 +53,16 @@ def interrupt(terminal: "pexpect.spawn[str]", answer: str) -> None:
     terminal.expect(answer)
 
 
+@pytest.mark.parametrize("line", ["watch /a", "addWatch /a"])
+def test_who_watches_is_told_of_a_gap(node: Ensemble, tmp_path: Path, line: str) -> None:
+    with shell(tmp_path, node.native_hosts) as terminal:
+        terminal.send(f"{line}\r")
+        terminal.expect("watching /a" if line.startswith("watch") else PROMPT)
+        node.node(1).kill9()
+        node.restart(node.node(1))
+        terminal.expect("connected again; what changed meanwhile is not told")
+
+
 def test_a_session_outlives_an_outage_of_its_servers(node: Ensemble, servers: str, tmp_path: Path) -> None:
     terminal = shell(tmp_path, servers)
     ask(terminal, "create -e /mine alive", "/mine")

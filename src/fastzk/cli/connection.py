@@ -12,7 +12,7 @@ from fastzk.cli.places import SCHEME, Credentials, Place, TlsFiles, why_refused
 from fastzk.cli.texts import json_line, json_of_event, text_of_event
 from fastzk.client.client import Client
 from fastzk.data import WatchedEvent
-from fastzk.defs import KeeperState
+from fastzk.defs import ClientState, KeeperState
 from fastzk.errors import (
     AuthFailedError,
     BadArgumentsError,
@@ -142,6 +142,12 @@ class Connection:
     def say(self, value: Any, text: str | None = None) -> None:
         """An answer: its text, or its value as JSON if that was asked for."""
         click.echo(json_line(value) if self.is_json else str(value) if text is None else text)
+
+
+def tell_gap(state: ClientState) -> None:
+    """The listener of a client that has asked for a persistent watch."""
+    if state is ClientState.CONNECTED:
+        click.echo("fastzk: connected again; what changed meanwhile is not told", err=True)
 
 
 def wait_connected(client: Client, seconds: float = CONNECT_S_MAX) -> None:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.cli.connection import Connection, filled, given, pass_connection
+from fastzk.cli.connection import Connection, filled, given, pass_connection, tell_gap
 from fastzk.cli.data_arguments import WithData
 from fastzk.cli.habits import Commands
 from fastzk.cli.running import run
@@ -129,10 +129,11 @@ def pop(connection: Connection, path: str, wait_s: float | None, command: tuple[
 def watch(connection: Connection, path: str, is_recursive: bool, count: int | None) -> None:
     """Prints every change of PATH, until Ctrl-C.
 
-    It goes on after a line EXPIRED_SESSION, but what changed just before may be missing."""
+    What changes while there is no connection is missing: a line on stderr says when.  It goes on after EXPIRED_SESSION, too."""
     events: queues.Queue[WatchedEvent] = queues.Queue()
     client = connection.client
     client.add_watch(path, events.put, is_recursive)
+    client.add_listener(tell_gap)
     click.echo(f"watching {path}", err=True)
     told = 0
     try:

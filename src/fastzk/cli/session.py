@@ -4,7 +4,7 @@ Rule: what only a shell can do is refused elsewhere, with what to do instead."""
 
 import click
 
-from fastzk.cli.connection import Connection, filled, pass_connection
+from fastzk.cli.connection import Connection, filled, pass_connection, tell_gap
 from fastzk.cli.contexts import place_of
 from fastzk.cli.places import credential_of
 from fastzk.defs import WatcherType
@@ -67,6 +67,7 @@ def add_watch(connection: Connection, path: str, mode: str) -> None:
     """Tells of every change of PATH from now on, while other commands go on."""
     _check_shell(connection, f"`watch -R {path}` prints changes until Ctrl-C")
     connection.client.add_watch(path, connection.tell_event, _MODES[mode])
+    connection.client.add_listener(tell_gap)
 
 
 @click.command("removewatches")
