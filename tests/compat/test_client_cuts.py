@@ -23,6 +23,7 @@ import pytest
 
 from fastzk import AsyncClient, Client, limits
 from fastzk.client import many, pages
+from fastzk.client.results import AsyncResult
 from fastzk.data import ZnodeStat
 from fastzk.errors import ConnectionLoss
 from fastzk.recipes import TreeCache
@@ -176,6 +177,20 @@ def test_a_task_is_not_failed_for_the_writes_of_others(
     with losing(servers, monkeypatch) as hosts:
         asyncio.run(story(hosts))
     assert judge.get(path)[1].version == 200
+
+
+def test_missing_parents_are_made_whatever_is_written_meanwhile(
+    servers: list[tuple[str, int]], judge: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The client looks which are there, and nobody has asked for a read."""
+    path = judge.create(f"/series-{next(_numbers)}")
+    with losing(servers, monkeypatch) as hosts, Client(hosts, timeout=SESSION_S) as client:
+        for number in range(30):
+            asked: list[AsyncResult[Any]] = [client.ensure_path_async(f"{path}/{number}/a")]
+            asked += [client.create_async(f"{path}/{number}/{name}/b", makepath=True) for name in "xyz"]
+            for each in asked:
+                each.get(timeout=WAIT_S)
+    assert judge.get_all_children_number(path) == 30 * 8
 
 
 def test_what_is_read_ahead_is_not_failed_for_writes(

@@ -67,7 +67,7 @@ def test_a_session_outlives_an_outage_of_its_servers(node: Ensemble, servers: st
     terminal = shell(tmp_path, servers)
     ask(terminal, "create -e /mine alive", "/mine")
     node.node(1).kill9()
-    ask(terminal, "get /mine", "did not answer any more")  # after as long as a session lives
+    ask(terminal, "get /mine", "was lost" if "zk://" in servers else "did not answer any more")  # after as long as a session lives
     terminal.send("get /mine\r")
     interrupt(terminal, r"\(not connected\)> ")  # its user does not wait as long
     node.restart(node.node(1))

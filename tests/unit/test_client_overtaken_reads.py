@@ -66,7 +66,7 @@ READS = [
 @pytest.mark.parametrize(("read", "value"), READS)
 def test_a_znode_that_is_as_it_was_is_told(script: Script, read: Any, value: Any) -> None:
     script.submit(read)
-    script.submit(put("/other"))
+    script.submit(records.SetAcl("/other", OPEN_ACL_UNSAFE, -1))
     lose(script)
     assert answer_again(script, AS_IT_WAS)[1:3] == (value, None)
 
@@ -116,6 +116,14 @@ def test_one_that_is_told_has_its_watch(script: Script) -> None:
     script.submit(put())
     assert answer_again(script, AS_IT_WAS).error is None
     assert list(script.session.watches.by_path(WatchKind.CHILD)) == ["/a"]
+
+
+def test_a_thread_is_not_taken_for_one_that_has_ended(script: Script) -> None:
+    """The system gives it the same number."""
+    for request in (get(), *[put()] * 20):
+        with ThreadPoolExecutor(1) as thread:
+            thread.submit(script.submit, request).result()
+    assert answer_again(script, CHANGED[0]).error is None
 
 
 def test_an_answer_between_two_losses_does_not_make_a_read_younger(script: Script) -> None:

@@ -232,5 +232,7 @@ def told(error: FastzkError, place: Place) -> str:
             asked = "is one running there, with room on its disk, and enough for a quorum? `fastzk status` looks"
             return f"no server answers at {where}; {asked} ({hint})"
         case ConnectionLoss():
-            return f"{servers} did not answer any more; a change may have been made or not, so look before you repeat it"
+            # Over ZooKeeper's protocol one lost connection is enough: the next server would do a write again.
+            what = f"the connection to {servers} was lost" if place.is_zookeeper else f"{servers} did not answer any more"
+            return f"{what}; a change may have been made or not, so look before you repeat it"
     return f"{where or type(error).__name__} ({type(error).__doc__})"

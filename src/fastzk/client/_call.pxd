@@ -4,7 +4,7 @@ Rule: what stands here between two calls of Python functions is one step for all
 runs the interpreter.  Only what says so below may."""
 
 from cpython.bytes cimport PyBytes_GET_SIZE
-from libc.stdint cimport int32_t, int64_t
+from libc.stdint cimport int32_t, int64_t, uint64_t
 
 
 cdef enum:
@@ -30,7 +30,7 @@ cdef class Call:
     cdef public int32_t xid         # under which it is sent, 0 before the first time
     cdef public int tries           # how often it was sent
     cdef public double sent_at      # when that was last, or earlier
-    cdef readonly unsigned long thread  # that has asked
+    cdef readonly uint64_t thread   # that has asked: a number that no later one has again
     cdef readonly object doubt      # of a read that writes may have overtaken (unanswered.py); None
 
     # Larger than every server takes: why it failed is not in the error's number alone.

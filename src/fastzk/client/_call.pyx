@@ -1,12 +1,11 @@
 """What a call is made of: see _call.pxd for the rules, call.py and results.py for what each is for."""
 
 cimport cython
-from cpython.pythread cimport PyThread_get_thread_ident
 from fastzk._core.codes cimport (
     ERR_BAD_ARGUMENTS, ERR_SYSTEM, OPCODE_AUTH, OPCODE_CLOSE_SESSION, OPCODE_SASL, OPCODE_SYNC, OPCODE_WHO_AM_I, OPERATION_LOCAL,
     OPERATION_READ, OPERATION_WRITE, operation_kind)
 from fastzk.client._clock cimport monotonic_s
-from libc.stdint cimport int64_t
+from libc.stdint cimport int64_t, uint64_t
 
 import threading
 from functools import partial
@@ -15,6 +14,11 @@ from types import BuiltinFunctionType, FunctionType, GenericAlias, MethodType
 from fastzk.client.watches import WatchKind
 from fastzk.defs import OpCode, Xid
 from fastzk.errors import AnswerLostError, ClientTimeoutError, FastzkError, error_for
+
+cdef extern from "Python.h":
+    ctypedef struct PyThreadState
+    PyThreadState *PyThreadState_Get() noexcept
+    uint64_t PyThreadState_GetID(PyThreadState *state) noexcept
 
 cdef object _FastzkError = FastzkError
 cdef object _AnswerLostError = AnswerLostError
@@ -60,7 +64,7 @@ cdef class Call:
         self.function = function
         self.removes = removes
         self.is_own = is_own
-        self.thread = <unsigned long>PyThread_get_thread_ident()
+        self.thread = PyThreadState_GetID(PyThreadState_Get())
         self.is_logged = operation_kind(op) == OPERATION_WRITE or op == OPCODE_CLOSE_SESSION
         self.is_plain = function is None and removes is None and not is_own and op != OPCODE_AUTH and op != OPCODE_SASL
         if not self.is_plain:

@@ -82,14 +82,15 @@ def loss_of(call: Call) -> ConnectionLoss:
 
 
 def _doubt_reads(last_first: Iterable[Call], zxid: int) -> None:
-    behind: dict[int, int] = {}  # the threads whose writes stand behind, and the zxid for their reads
+    writers: set[int] = set()  # the threads whose writes stand behind
+    acls_set: set[tuple[int, str | None]] = set()  # by which of them, and where: no Stat says when that was
     for call in last_first:
-        if call.op == OpCode.SET_ACL:
-            behind[call.thread] = _NO_ZXID  # a Stat does not say when that was
-        elif not call.is_repeatable and not call.is_own:
-            behind.setdefault(call.thread, zxid)
-        elif call.thread in behind and call.is_ordered_read:
-            earlier = call.doubt or Doubt(call.op, zxid)
-            call.put_in_doubt(earlier._replace(zxid=min(earlier.zxid, behind[call.thread])))
+        if not call.is_repeatable and not call.is_own:
+            writers.add(call.thread)
+            if call.op == OpCode.SET_ACL:
+                acls_set.add((call.thread, call.path))
+        elif call.thread in writers and call.is_ordered_read:
+            doubt = call.doubt or Doubt(call.op, zxid)
+            call.put_in_doubt(doubt._replace(zxid=_NO_ZXID) if (call.thread, call.path) in acls_set else doubt)
             if call.op == OpCode.GET_CHILDREN:
                 call.op = OpCode.GET_CHILDREN2  # the same request, whose answer has a Stat

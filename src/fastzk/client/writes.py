@@ -178,7 +178,7 @@ class Writes(Caller):
         names = self._full(path)[1:].split("/")
         wanted = ["/" + "/".join(names[: count + 1]) for count in range(len(names)) if names[count]]
         found: list[AsyncResult[ZnodeStat | None]] = [
-            self._call(records.Exists(full, False), path, values.none_if_missing) for full in wanted
+            self._call(records.Exists(full, False), path, values.none_if_missing).in_any_order() for full in wanted
         ]
 
         def on_found() -> None:
