@@ -32,7 +32,7 @@ WORKERS = 2
 
 STEPS = st.lists(
     st.sampled_from(["write", "write", "read", "watch", "send", "send", "apply", "hear 0", "hear 1", "receive", "receive"])
-    | st.sampled_from(["cut", "freeze", "steal", "kill", "move", "move"]),
+    | st.sampled_from(["cut", "overtake", "freeze", "steal", "kill", "move", "move"]),
     max_size=80,
 )
 
@@ -138,6 +138,14 @@ class World:
         """The connection is gone, and every byte that was on its way."""
         self.drop()
         self.session.on_lost(self.now, "cut")
+
+    def overtake(self) -> None:
+        """A read and the write behind it are done, and both answers lost: single steps seldom come to that."""
+        self.read()
+        self.write()
+        self.send()
+        self.settle_node()
+        self.cut()
 
     def freeze(self) -> None:
         """Silence, for longer than the client waits."""
