@@ -90,6 +90,13 @@ class DoubleBarrier:
 
     def leave_steps(self, timeout: float | None = None) -> Steps[bool]:
         """As leave(), in steps."""
+        try:
+            return (yield from self._leave_steps(timeout))
+        except BaseException:
+            self.vanish()
+            raise
+
+    def _leave_steps(self, timeout: float | None) -> Steps[bool]:
         ends = None if timeout is None else time.monotonic() + timeout
         self.participating = False
         ready = self.client.retry(self.client.exists, self._ready)

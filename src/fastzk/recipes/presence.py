@@ -12,7 +12,7 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import KeeperState
-from fastzk.errors import ConnectionClosedError, ConnectionLoss, NodeExistsError, SessionExpiredError
+from fastzk.errors import ConnectionClosedError, ConnectionLoss, FastzkError, NodeExistsError, SessionExpiredError
 from fastzk.recipes.away import when_back
 from fastzk.recipes.znodes import delete_later, delete_surely
 
@@ -30,15 +30,20 @@ class Presence:
 
     def enter(self) -> None:
         """Makes it, with the parents that are missing.  Does nothing when it was made.  Raises what create() does."""
-        with self._lock:
-            if self.is_wanted:
-                return
-            self.is_wanted = True
-            created = self._enter()
         try:
+            with self._lock:
+                if self.is_wanted:
+                    return
+                self.is_wanted = True
+                created = self._enter()
             created.get()
-        except BaseException:
+        except FastzkError:
             self.is_wanted = False
+            raise
+        except BaseException:  # Ctrl-C, or the end of a lead: it may be there
+            with self._lock:
+                self.is_wanted = False
+            delete_later(self._client, self._znode)
             raise
 
     def leave(self) -> bool:

@@ -85,21 +85,28 @@ class Semaphore:
         """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised."""
         line = Lock(self.client, f"{self.path}-__lock__", self._identifier)
         pauses = Pauses(self.client)
+        made: list[Hold] = []
         self._waiting.append(line)
         try:
             while True:
                 try:
                     self._agree()
-                    if not (yield from line.take(blocking, ends)):
-                        return False
                     try:
-                        return (yield from self._wait_for_lease(line, blocking, ends))
+                        if (yield from line.take(blocking, ends)):
+                            yield from self._wait_for_lease(line, made, blocking, ends)
                     finally:
                         line.give_back()
+                    self._leases += made
+                    return bool(made)
                 except (ConnectionLoss, SessionExpiredError) as error:
                     if not blocking or isinstance(error, ConnectionClosedError):
                         raise
                 yield from pauses.pause(line.news, f"a lease of {self.path}", ends)
+        except BaseException:  # Ctrl-C, or the end of a lead: the caller does not know of a lease
+            for lease in made:
+                lease.end()
+                delete_later(self.client, lease.path)
+            raise
         finally:
             self._waiting.remove(line)
 
@@ -147,28 +154,28 @@ class Semaphore:
             except BadVersionError:
                 continue  # another one was faster
 
-    def _wait_for_lease(self, line: Lock, blocking: bool, ends: float | None) -> Steps[bool]:
-        """As the first in the line."""
+    def _wait_for_lease(self, line: Lock, made: list[Hold], blocking: bool, ends: float | None) -> Steps[None]:
+        """As the first in the line.  made: takes the lease, unless there is none and nobody is to wait."""
         with line.news:
             while True:
                 line.news.begin(f"a lease of {self.path}")
                 taken = self.client.get_children(self.path, watch=line.news.at(self.client, self.path) if blocking else None)
                 if len(taken) < self.max_leases:
-                    self._make_lease(line)
-                    return True
+                    made.append(self._make_lease(line))
+                    return
                 if not blocking:
-                    return False
+                    return
                 check_may_wait(self.client, f"all leases of {self.path} are taken")
                 yield line.news, left_until(ends)
 
-    def _make_lease(self, line: Lock) -> None:
+    def _make_lease(self, line: Lock) -> Hold:
         path = paths.join(self.path, uuid4().hex)
         session_id = self.client.session_id
         transaction = self.client.transaction()
         transaction.check(line.znode, ANY_VERSION)
         transaction.create(path, self._identifier, ephemeral=True)
-        committed = transaction.commit_async()
         try:
+            committed = transaction.commit_async()
             checked, made = committed.get()
         except BaseException:
             delete_later(self.client, path)
@@ -177,4 +184,4 @@ class Semaphore:
             raise SessionExpiredError(f"the place in the line of {self.path} is gone")
         if isinstance(made, Exception):
             raise made
-        self._leases.append(Hold(self.client, self.path, path, committed.zxid, session_id, self._listeners.tell))
+        return Hold(self.client, self.path, path, committed.zxid, session_id, self._listeners.tell)
