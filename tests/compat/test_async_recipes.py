@@ -185,6 +185,22 @@ def test_no_item_is_lost_with_a_get_that_was_cancelled(tell: Tell) -> None:
     tell(story)
 
 
+def test_a_loop_over_a_queue_may_be_left_after_its_client(tell: Tell) -> None:
+    """After `break` asyncio closes it some time later, and would log what it raises."""
+
+    async def story(client: AsyncClient) -> None:
+        queue = LockingQueue(client, "/queue")
+        await queue.put(b"x")
+        items: Any = aiter(queue)
+        assert await anext(items) == b"x"
+        await client.stop()
+        await items.aclose()
+        await client.start()
+        assert await queue.get() == b"x"
+
+    tell(story)
+
+
 def test_a_loop_over_a_queue_consumes_what_it_has_done(tell: Tell) -> None:
     async def story(client: AsyncClient) -> None:
         queue = LockingQueue(client, "/queue")

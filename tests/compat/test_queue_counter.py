@@ -20,6 +20,7 @@ from fastzk.defs import Perms
 from fastzk.errors import ConnectionLoss, NodeExistsError
 from fastzk.recipes import Counter, LockingQueue, Queue
 from fastzk.testing.ensemble import wait_for
+from support.cutting import Fate, FrameCutter
 from support.engine import TinyEngine
 
 WAIT_S = 20.0
@@ -206,17 +207,44 @@ def test_an_item_is_not_kept_by_a_reservation_that_nobody_heard_of(tmp_path: Pat
             before = engine.machine.applied_index
             engine.do(lambda: setattr(engine, "is_telling", False))
             with ThreadPoolExecutor(1) as pool:
-                asked = pool.submit(queue.get)
+                asked = pool.submit(queue.get, 0.1)
                 wait_for(lambda: engine.machine.applied_index > before, WAIT_S, "the reservation")
                 engine._workers[0].kill()
                 with pytest.raises(ConnectionLoss):
                     asked.result(WAIT_S)
+            with pytest.raises(ConnectionLoss):  # it cannot look whose the item is
+                queue.get(timeout=0)
             engine.do(lambda: setattr(engine, "is_telling", True))
             engine.start_worker(2)
             wait_for(lambda: client.connected, WAIT_S, "another server")
             assert queue.get(timeout=WAIT_S) == b"x"
             assert queue.consume()
             assert len(queue) == 0
+
+
+@pytest.mark.parametrize(("call", "given"), [("consume", False), ("release", False), ("holds_lock", False), ("get", b"x")])
+def test_the_first_call_after_the_end_of_a_session(native_hosts: tuple[str, str], clients: Clients, call: str, given: Any) -> None:
+    """The client learns of the end while the call waits, as one whose process has stood still does."""
+    host, _, port = native_hosts[0].rpartition(":")
+    is_cut = threading.Event()
+    with (
+        FrameCutter([(host, int(port))], lambda sender, number: Fate.LOST if is_cut.is_set() else Fate.PASSES) as proxy,
+        Client("{}:{}".format(*proxy.address), follow_members=False) as client,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        queue = LockingQueue(client, "/queue")
+        queue.put(b"x")
+        if call != "get":
+            assert queue.get() == b"x"
+        client_id = client.client_id
+        is_cut.set()
+        asked = pool.submit(getattr(queue, call))
+        wait_for(lambda: not client.connected, WAIT_S, "the call to be lost")
+        with Client(native_hosts[0], client_id=client_id):
+            pass  # ends the session
+        is_cut.clear()
+        assert asked.result(WAIT_S) == given
+        assert pool.submit(queue.get, 0).result(WAIT_S) == b"x"
 
 
 # ---- counters

@@ -40,9 +40,16 @@ async def tasks(hosts: str, node_is_gone: asyncio.Event, told: list[bytes | None
         told.append((await anext(states))[0])
         lock = aio.Lock(client, "/held")
         await lock.acquire()
+        queue = aio.LockingQueue(client, "/queue")
+        await queue.put_all([b"first", b"second"])
+        items = aiter(queue)
+        assert await anext(items) == b"first"
         told.append(None)
         await node_is_gone.wait()
-        await asyncio.gather(lock.release(), aio.Lock(client, "/lock").acquire(), aio.Semaphore(client, "/leases").acquire())
+        taking = [aio.Lock(client, "/lock").acquire(), aio.Semaphore(client, "/leases").acquire(), anext(items)]
+        item = (await asyncio.gather(lock.release(), *taking))[-1]
+        assert item == b"second" or await queue.length() == 2, "the first one comes again only if the session has ended"
+        await items.aclose()
         while told[-1] != b"later":
             told.append((await anext(states))[0])
 
@@ -61,6 +68,7 @@ def test_waiting_for_servers_costs_nothing_and_ends_when_they_are_back(disk: Pat
         session_id = client.session_id
         leases.acquire()
         recipes.Barrier(client, "/barrier").create()
+        recipes.LockingQueue(client, "/items").put(b"item")
 
         is_gone = asyncio.Event()
         loops: list[asyncio.AbstractEventLoop] = []
@@ -82,6 +90,7 @@ def test_waiting_for_servers_costs_nothing_and_ends_when_they_are_back(disk: Pat
             pool.submit(recipes.Semaphore(client, "/leases-of-threads").acquire),
             pool.submit(recipes.Barrier(client, "/barrier").wait),
             pool.submit(recipes.DoubleBarrier(client, "/both", 1).enter),
+            pool.submit(lambda: recipes.LockingQueue(client, "/items").get() == b"item"),
         ]
         pool.submit(in_vain, leases.release).result(WAIT_S)
         for _ in range(3):

@@ -100,7 +100,8 @@ class LockingQueue:
     def get(self, timeout: float | None = None) -> bytes | None:
         """Reserves the first item that is free and gives it; the same one again until this thread has consumed or released it.
 
-        timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none."""
+        timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
+        when that time is over without a server."""
         owner = threading.current_thread()
         taker, item = self.takers.begin(owner), None
         try:

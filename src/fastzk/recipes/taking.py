@@ -10,6 +10,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 from uuid import uuid4
@@ -17,7 +18,17 @@ from uuid import uuid4
 from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.transaction import TransactionRequest, fault_of
-from fastzk.errors import BadVersionError, NodeExistsError, NoNodeError
+from fastzk.errors import (
+    AnswerLostError,
+    BadVersionError,
+    ClientTimeoutError,
+    ConnectionClosedError,
+    ConnectionLoss,
+    NodeExistsError,
+    NoNodeError,
+    SessionExpiredError,
+)
+from fastzk.recipes.away import Pauses
 from fastzk.recipes.waiting import News, Steps, check_may_wait
 
 _PRIORITY_END = len("entry-100")
@@ -99,18 +110,34 @@ class Taker:
     def get_steps(self, timeout: float | None = None) -> Steps[bytes | None]:
         """Reserves the first item that is free and gives it; the same one again until it is consumed or released.
 
-        timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none."""
+        timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
+        when that time is over without a server."""
         ends = None if timeout is None else time.monotonic() + timeout
+        pauses = Pauses(self.client)
         with self._news:
-            while self._reserved is None:
-                if self._reserve_first(is_watching=False):
-                    break
-                self._news.clear()
-                if self._reserve_first(is_watching=True):
-                    break
-                check_may_wait(self.client, f"the queue {self.path} is empty")
-                if not (yield self._news, None if ends is None else max(0.0, ends - time.monotonic())):
-                    return None
+            while True:
+                try:
+                    return (yield from self._wait_for_item(ends))
+                except (ConnectionClosedError, AnswerLostError):
+                    raise
+                except SessionExpiredError:
+                    continue
+                except ConnectionLoss as loss:
+                    try:
+                        yield from pauses.pause(self._news, f"an item of {self.path}", ends)
+                    except ClientTimeoutError:
+                        raise loss from None  # nobody has seen that the queue is empty
+
+    def _wait_for_item(self, ends: float | None) -> Steps[bytes | None]:
+        while self._reserved is None:
+            if self._reserve_first(is_watching=False):
+                break
+            self._news.clear()
+            if self._reserve_first(is_watching=True):
+                break
+            check_may_wait(self.client, f"the queue {self.path} is empty")
+            if not (yield self._news, None if ends is None else max(0.0, ends - time.monotonic())):
+                return None
         return self._reserved.value if self._reserved is not None else None
 
     def holds_lock(self) -> bool:
@@ -119,7 +146,9 @@ class Taker:
             return False
         try:
             return self.client.get(paths.join(self._taken, self._reserved.name), linearizable=True)[0] == self._id
-        except NoNodeError:
+        except ConnectionClosedError:
+            raise
+        except (NoNodeError, SessionExpiredError):
             return False
 
     def consume(self) -> bool:
@@ -132,6 +161,15 @@ class Taker:
         return self._finish(is_done=False)
 
     def _finish(self, is_done: bool) -> bool:
+        try:
+            return self._write_end(is_done)
+        except ConnectionClosedError:
+            raise
+        except SessionExpiredError:
+            self._unsure = ""  # the reservation has gone with the session
+            return False
+
+    def _write_end(self, is_done: bool) -> bool:
         if self._reserved is None and not self._resume():
             return False
         reserved, self._reserved = self._reserved, None
@@ -154,15 +192,13 @@ class Taker:
 
     def _resume(self) -> bool:
         """Takes up the item that may be reserved; False when it is not."""
-        name, self._unsure = self._unsure, ""
-        try:
-            if not name or self.client.get(paths.join(self._taken, name), linearizable=True)[0] != self._id:
-                return False
-            value, stat = self.client.get(paths.join(self._entries, name))
-        except NoNodeError:
-            return False
-        self._reserved = _Reserved(name, value, stat.version)
-        return True
+        name = self._unsure
+        with suppress(NoNodeError):
+            if name and self.client.get(paths.join(self._taken, name), linearizable=True)[0] == self._id:
+                value, stat = self.client.get(paths.join(self._entries, name))
+                self._reserved = _Reserved(name, value, stat.version)
+        self._unsure = ""  # not before: who could not look has to look again
+        return self._reserved is not None
 
     def _reserve_first(self, is_watching: bool) -> bool:
         """Reserves the first that is free; False when there is none."""

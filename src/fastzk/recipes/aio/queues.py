@@ -1,12 +1,14 @@
 """Queue and LockingQueue for asyncio."""
 
 import asyncio
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
 from typing import Any
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
+from fastzk.errors import ConnectionClosedError, ConnectionLoss
 from fastzk.recipes.aio.recipe import Recipe, awaited, go, single
+from fastzk.recipes.away import when_back
 from fastzk.recipes.queue import Item
 from fastzk.recipes.taking import Taker
 
@@ -91,7 +93,22 @@ class LockingQueue(Recipe[recipes.LockingQueue]):
                 yield item
                 finish = Taker.consume
             finally:
+                await self._finish(taker, finish)
+
+    async def _finish(self, taker: Taker, finish: Callable[[Taker], bool]) -> None:
+        """A loop that goes on waits for a server; one that is left does not."""
+        while True:
+            try:
                 await self._call(self._recipe.takers.finish_own, taker, finish)
+                return
+            except ConnectionClosedError:
+                if finish is Taker.consume:
+                    raise
+                return  # it has gone back with the session
+            except ConnectionLoss:
+                if finish is not Taker.consume:
+                    raise
+            await self.client.until(lambda wake: when_back(self.client.blocking, lambda: wake(None)))
 
 
 def _caller() -> object:
