@@ -55,6 +55,20 @@ def test_whom_the_log_puts_in_its_place_is_heard_at_once_though_the_former_one_g
     assert inbound.on_message(UID, 5, 3, 1.4) is Heard.STRANGER
 
 
+@pytest.mark.parametrize(("is_cut", "heard"), [(False, Heard.BEHIND_A_HOLE), (True, Heard.STRANGER)])
+def test_the_last_words_of_the_former_one_do_not_keep_its_successor_out(is_cut: bool, heard: Heard) -> None:
+    """They come over another connection than the one whose end is its farewell, and may be later."""
+    inbound = Inbound()
+    inbound.on_message(UID, 5, 1, 1.0)
+    inbound.replace(UID, 8)
+    assert inbound.on_message(8, 6, 1, 1.1) is Heard.NEXT
+    inbound.close()
+    assert inbound.on_message(UID, 5, 2, 5.0) is not Heard.STRANGER
+    if is_cut:
+        inbound.replace(8, UID)
+    assert inbound.on_message(8, 6, 2, 8.0) is heard
+
+
 @pytest.mark.parametrize(
     ("changes", "heard"),
     [

@@ -7,6 +7,7 @@ cdef class Inbound:
     cdef public bint knows_synced
     cdef readonly double heard_s
     cdef unsigned long long _successor
+    cdef tuple _succession
     cdef unsigned long long _incarnation
     cdef unsigned long long _sequence
     cdef double _taken_s

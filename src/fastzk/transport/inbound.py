@@ -41,6 +41,7 @@ class Inbound:
     knows_synced: bool = False  # likewise
     heard_s: float = 0.0  # when it last said something
     _successor: int = 0  # the directory that the log has put in the place of `uid`
+    _succession: tuple[int, int] = (0, 0)  # the same with the one that it replaced: that may get in once more, after a farewell
     _incarnation: int = 0
     _sequence: int = 0
     _taken_s: float = 0.0  # when something was last taken in
@@ -53,13 +54,16 @@ class Inbound:
     def replace(self, former: int, named: int) -> None:
         """The log names another directory for this node than it did; 0: none.  If it is the one that is listened to whose place is
         taken, the new one need not wait.  A node that is catching up meets changes of long ago, which say nothing of today."""
+        if former == self._succession[1]:
+            self._succession = (0, 0)
         if former in (self.uid, self._successor):
-            self._successor = named
+            self._successor, self._succession = named, (former, named)
 
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
         if self.uid and uid != self.uid:
-            is_free = now_s - self.heard_s >= SUCCESSION_S or (uid == self._successor and uid != 0)
+            is_named = uid != 0 and (uid == self._successor or (self.uid, uid) == self._succession)
+            is_free = is_named or now_s - self.heard_s >= SUCCESSION_S
             # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
             if not is_free or now_s == self._taken_s:
                 return STRANGER
