@@ -57,6 +57,11 @@ def test_what_lasts_breaks_no_promise(hardship: str, seed: int) -> None:
     Simulation(seed, events=EVENTS, change=only(hardship, seed)).run()
 
 
+def test_a_number_may_stay_with_the_old_directory() -> None:
+    """The new one was let in, and the next leader hears only the old one: its operator has to empty it again."""
+    Simulation(43000222, events=20_000, change=only("twin", 43000222)).run()
+
+
 def test_the_power_goes_in_files_that_are_written_over() -> None:
     simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
     simulation.run()

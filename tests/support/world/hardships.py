@@ -320,6 +320,14 @@ class Hardships:
                     world.block(one, other, time_us)
                     world.block(other, one, time_us)
 
+    def _is_passed_over(self, twin: ToughHost) -> bool:
+        """It was let in, and then a leader that heard only the old one has named that: it would end, and say so."""
+        peers = [host.core.peer for host in self._world.hosts.values() if host.core is not None]
+        newest = max(peers, key=lambda peer: peer.applied_index, default=None)
+        if newest is None or twin.core is None or not twin.core.rejoining.is_sound:
+            return False
+        return newest.membership.directory(twin.node_id) not in (0, twin.uid)
+
     def end_twins(self) -> None:
         """The old node is ended for good: the number is the new one's."""
         world = self._world
@@ -328,7 +336,7 @@ class Hardships:
             old.ended = "replaced"
             old.crash("for good, since its number is another's")
             world.trace.line(f"{node_id} is the new directory alone")
-            if self._are_both_empty:
+            if self._are_both_empty or self._is_passed_over(twin):
                 twin.ended = None
                 twin.crash("and begins with nothing, since the number may be the other one's")
                 twin.wipe()
