@@ -7,8 +7,7 @@ from typing import Any
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
 from fastzk.errors import ConnectionClosedError, ConnectionLoss
-from fastzk.recipes.aio.recipe import Recipe, awaited, go, single
-from fastzk.recipes.away import when_back
+from fastzk.recipes.aio.recipe import Recipe, awaited, go, single, until_back
 from fastzk.recipes.queue import Item
 from fastzk.recipes.taking import Taker
 
@@ -108,7 +107,7 @@ class LockingQueue(Recipe[recipes.LockingQueue]):
             except ConnectionLoss:
                 if finish is not Taker.consume:
                     raise
-            await self.client.until(lambda wake: when_back(self.client.blocking, lambda: wake(None)))
+            await until_back(self.client)
 
 
 def _caller() -> object:

@@ -15,6 +15,7 @@ from typing import Any, Concatenate, Generic, NamedTuple, ParamSpec, TypeVar, ca
 
 from fastzk.client.aio import AsyncClient
 from fastzk.client.aio_calls import AsyncCalls
+from fastzk.recipes.away import when_back
 from fastzk.recipes.waiting import News, Steps
 
 _P = ParamSpec("_P")
@@ -86,6 +87,11 @@ async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | No
         except (asyncio.CancelledError, GeneratorExit):
             client.threads.submit(_give_up, steps, step, take_back)
             raise
+
+
+async def until_back(client: AsyncClient) -> None:
+    """Waits until a call may succeed, or the client is stopped."""
+    await client.until(lambda wake: when_back(client.blocking, lambda: wake(None)))
 
 
 def single(function: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs) -> Steps[_T]:

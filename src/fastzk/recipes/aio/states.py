@@ -20,8 +20,7 @@ from fastzk.client.event_loop import report
 from fastzk.client.values import check_function
 from fastzk.data import ZnodeStat
 from fastzk.errors import AnswerLostError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
-from fastzk.recipes.aio.recipe import Recipe, check_client
-from fastzk.recipes.away import when_back
+from fastzk.recipes.aio.recipe import Recipe, check_client, until_back
 from fastzk.recipes.tree_cache import NodeData, TreeEvent
 from fastzk.recipes.waiting import News
 
@@ -77,7 +76,7 @@ class _Watch(ABC, Generic[_T]):
                 except (ConnectionClosedError, AnswerLostError):
                     raise
                 except (ConnectionLoss, SessionExpiredError):
-                    await self.client.until(lambda wake: when_back(self.client.blocking, lambda: wake(None)))
+                    await until_back(self.client)
                     continue
                 if newest != mark:
                     mark = newest
