@@ -178,6 +178,10 @@ TOUCH_GRACE_MS = 500
 # after some twenty seconds, and no connect storm.
 MOVES_SHARE = 0.05
 
+# A client that is sent on waits so long for the answers that it is owed, and a node that ends for its clients to go: a write takes
+# milliseconds, and one that is stopped must not hold up the other.
+LEAVE_S_MAX = 0.5
+
 # The longest stretch between two turns that session time counts.  A process that was stopped for longer did not hear its
 # clients, so that time is not held against them.
 SESSION_STEP_MS_MAX = 500

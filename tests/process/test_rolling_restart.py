@@ -9,6 +9,7 @@ import contextlib
 import itertools
 import threading
 import time
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from kazoo.protocol.states import KazooState
 
 from fastzk import Client, limits
 from fastzk.defs import ClientState
+from fastzk.errors import ConnectionLoss
 from fastzk.testing.ensemble import Ensemble, wait_for
 
 pytestmark = pytest.mark.process
@@ -92,6 +94,51 @@ def test_native_clients_do_not_hear_of_a_rolling_restart(tmp_path: Path, monkeyp
         assert all(each.result() for each in writing)
         assert [client.client_id for client in clients] == sessions
         assert ClientState.SUSPENDED not in states
+
+
+def test_reads_between_pipelined_writes_outlast_a_rolling_restart(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node that ends answers them, unless a busy disk takes too long; at another one they might show the writes behind them."""
+    monkeypatch.setattr(limits, "CONNECT_S_MIN", 5.0)
+    lost: list[int] = []
+    is_enough = threading.Event()
+
+    def pipeline(client: Client, path: str) -> None:
+        under_way = deque()
+        for version in itertools.count():
+            under_way.append((version, client.get_async(path), client.set_async(path, b"", version=version)))
+            if len(under_way) > 20:
+                expected, read, written = under_way.popleft()
+                assert written.get().version == expected + 1
+                try:
+                    assert read.get()[1].version == expected
+                except ConnectionLoss:
+                    lost.append(expected)
+            if is_enough.is_set():
+                return
+
+    def go_on() -> None:
+        """Until all that was on its way is answered, and nodes that have just been started have heard of each other."""
+        version, until_s = client.get("/a")[1].version + 100, time.monotonic() + 1.0
+        wait_for(lambda: piping.done() or (time.monotonic() > until_s and client.get("/a")[1].version > version), 30.0, "writes")
+
+    with Ensemble(3, tmp_path) as ensemble, Client(ensemble.native_hosts, timeout=20.0) as client, ThreadPoolExecutor() as pool:
+        client.create("/a")
+        piping = pool.submit(pipeline, client, "/a")
+        try:
+            go_on()
+            for _ in range(3):
+                (node,) = (node for node in ensemble.nodes if node.native_host.endswith(f":{client.server_info().port}"))
+                began_s = time.monotonic()
+                assert node.stop() == 0
+                was_slow = time.monotonic() - began_s > limits.LEAVE_S_MAX
+                ensemble.restart(node)
+                ensemble.wait_all_serving()
+                go_on()
+                assert was_slow or not lost
+                lost.clear()
+        finally:
+            is_enough.set()
+        piping.result()
 
 
 def test_a_rolling_restart_stops_nobody_and_ends_no_session(tmp_path: Path) -> None:

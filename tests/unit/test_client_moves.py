@@ -58,7 +58,7 @@ def test_a_client_moves_and_nobody_is_told() -> None:
     script.take()
     script.receive(move("[::1]:7"))
     read = script.submit(get())
-    script.tick()
+    script.advance(limits.LEAVE_S_MAX)
     assert script.session.address == Address("::1", 7)
     hello = script.greet()
     assert (hello.session_id, hello.protocol_version) == (SESSION_ID, ASKS | REMEMBERS | FOLLOWS | SENT)
@@ -69,6 +69,64 @@ def test_a_client_moves_and_nobody_is_told() -> None:
     outcomes = script.take()
     assert [outcome.call for outcome in outcomes if isinstance(outcome, Answer)] == [write, read]
     assert [outcome.state for outcome in outcomes if isinstance(outcome, StateChange)] == [KeeperState.CONNECTED], "as before"
+
+
+def sent_on_with_a_read_before_a_write(timeout_s: float = 9.0) -> Script:
+    script = Script(version=1, timeout_s=timeout_s)
+    script.tick()
+    script.greet()
+    script.respond(int(timeout_s * 1000))
+    script.submit(get())
+    script.submit(put())
+    assert len(script.sent()) == 2
+    script.take()
+    script.receive(move("elsewhere:7"))
+    return script
+
+
+def test_it_takes_the_answers_that_it_is_owed_and_asks_nothing_more_there() -> None:
+    """Asked again, the read might show the write behind it."""
+    script = sent_on_with_a_read_before_a_write()
+    script.submit(get("/later"))
+    script.receive(script.reply(1, DATA_REPLY))
+    script.advance(limits.LEAVE_S_MAX / 2)
+    assert (script.session.address, script.session.is_flowing, script.sent()) == (Address("h0", 2281), False, [])
+    script.receive(script.reply(2, bytes(68)))
+    assert [outcome.error for outcome in script.take()] == [None, None]
+    assert script.session.deadline() == script.now
+    script.connect()
+    assert script.session.address == Address("elsewhere", 7)
+    assert [request.path for _, request in script.sent()] == ["/later"]
+
+
+@pytest.mark.parametrize(("timeout_s", "waits_s"), [(9.0, limits.LEAVE_S_MAX), (1.2, 0.1)])
+def test_it_does_not_wait_long_for_them(timeout_s: float, waits_s: float) -> None:
+    script = sent_on_with_a_read_before_a_write(timeout_s)
+    assert script.session.deadline() == pytest.approx(script.now + waits_s)
+    script.advance(waits_s * 0.9)
+    script.receive(move("further:7"))
+    script.advance(waits_s * 0.2)
+    script.connect()
+    assert script.session.address == Address("elsewhere", 7)
+    assert [header.xid for header, _ in script.sent()] == [1, 2]
+
+
+@pytest.mark.parametrize("is_told", [True, False])
+def test_a_server_that_ends_before_it_has_answered_has_sent_it_on_all_the_same(is_told: bool) -> None:
+    script = sent_on_with_a_read_before_a_write()
+    if is_told:
+        script.session.on_message(b"", script.now)
+    else:
+        script.session.on_lost(script.now, "cut")
+    script.connect()
+    assert (script.session.address, states(script)) == (Address("elsewhere", 7), [KeeperState.CONNECTED])
+
+
+def test_one_that_is_given_up_while_it_waits_goes_nowhere() -> None:
+    script = sent_on_with_a_read_before_a_write()
+    script.session.abort("forsaken")
+    script.advance(limits.LEAVE_S_MAX)
+    assert (script.session.phase, script.session.deadline()) == (Phase.OVER, None)
 
 
 @pytest.mark.parametrize("is_armed", [True, False])
@@ -82,6 +140,7 @@ def test_who_has_a_persistent_watch_is_told(kind: WatchKind, is_armed: bool) -> 
         script.receive(script.reply(1, records.encode_reply(OpCode.ADD_WATCH, 0)))
     script.take()
     script.receive(move("elsewhere:7"))
+    script.advance(limits.LEAVE_S_MAX)
     script.connect()
     assert script.session.address == Address("elsewhere", 7)
     assert states(script) == [KeeperState.CONNECTING, KeeperState.CONNECTED]
@@ -106,14 +165,13 @@ def test_a_server_that_is_not_as_far_is_asked_again_for_a_while() -> None:
     script = Script(hosts=2, version=1).connect()
     script.take()
     script.receive(move("behind:7"))
+    script.tick()
     asked_at = script.now
-    while script.session.phase is Phase.IDLE:
-        script.advance(limits.BACKOFF_FIRST_S)
-        if script.session.address != Address("behind", 7):
-            break
+    while script.session.address == Address("behind", 7):
         assert script.take() == [], "nobody is told yet"
         script.greet()
         script.session.on_message(b"", script.now)
+        script.advance(limits.BACKOFF_FIRST_S)
     assert script.now - asked_at == pytest.approx(script.session.timeout_s / 3, abs=0.1)
     assert states(script) == [KeeperState.CONNECTING]
     assert script.session.address == Address("h1", 2281)

@@ -12,7 +12,7 @@ Rules:
   * A call that was not sent waits for the next connection.  What was sent and is unanswered: unanswered.py.
   * A connection begins with who we are and what we watch (the prelude), before any call: the next server knows neither.
   * Watches outlive connections and end with the session, with an event of type NONE (watching.py).
-  * A server may send us to another one.  As a rule no listener is told of that; see _move.
+  * A server may send us to another one.  As a rule no listener is told of that; see _on_sent and _move.
   * Nothing waits for ever: without a connection for as long as a session lives, what waits fails (ConnectionLoss)."""
 
 import struct
@@ -115,6 +115,9 @@ class Session:
         self._pings: deque[float] = deque()  # when those were sent that are not answered
         # A server has sent us where we are going now; and whether our connection stood then, and the user believes that it does.
         self._is_sent = self._is_moving = False
+        # Where we go on once this server has answered what it was asked, and when at the latest.
+        self._sent_to: Address | None = None
+        self._leave_by = now
         self._moves_failed = 0  # in a row
         self._move_by = now  # until when the new server may take our session; it lives for longer
         self._close_call: Call | None = None
@@ -142,7 +145,7 @@ class Session:
     @property
     def is_flowing(self) -> bool:
         """Calls need nothing but to be queued in `flow` and sent from there."""
-        return self.phase is Phase.OPEN and self._close_call is None
+        return self.phase is Phase.OPEN and self._close_call is None and self._sent_to is None
 
     def take_outcomes(self) -> list[Outcome]:
         """What has happened since the last time, in order."""
@@ -155,6 +158,8 @@ class Session:
         if self.phase is not Phase.OPEN:
             said, self._opening = self._opening, None
             return said
+        if self._sent_to is not None:
+            return None
         if not self._is_ping_due:
             return self.flow.take_calls(b"", now)
         self._is_ping_due = False
@@ -170,6 +175,8 @@ class Session:
                 due = self._retry_at
             case Phase.OPENING | Phase.GREETING | Phase.PROVING:
                 due = self._open_by
+            case Phase.OPEN if self._sent_to is not None:
+                return self._leave_by if self.flow.pending else self.flow.heard_at
             case Phase.OPEN:
                 due = self.flow.heard_at + self._silence_s
                 if not self._is_ping_due:
@@ -196,6 +203,8 @@ class Session:
 
     def tick(self, now: float) -> None:
         """Does what is due."""
+        if self._sent_to is not None and (now >= self._leave_by or not self.flow.pending):
+            self._move(self._sent_to, now)
         match self.phase:
             case Phase.OVER:
                 return
@@ -245,7 +254,7 @@ class Session:
 
     def close(self, now: float) -> None:
         """Ends the session: after the calls that wait, if a connection stands; else at once."""
-        if self._is_moving:
+        if self._is_moving or self._sent_to is not None:
             return  # the session lives, and in a moment there is somebody to tell; the driver asks again
         if self.phase is Phase.OPEN:
             if self._close_call is None:
@@ -381,6 +390,9 @@ class Session:
 
     def _lose(self, now: float, reason: str) -> None:
         """The connection is over, or could not be made."""
+        if self._sent_to is not None:
+            self._move(self._sent_to, now)
+            return
         self.fault = reason
         if self._close_call is not None:
             self._end(reason)
@@ -402,16 +414,20 @@ class Session:
         self._fail_each(unanswered.take_back(self.flow))
         self._outcomes.append(StateChange(KeeperState.CONNECTING, reason))
 
-    def _move(self, address: Address, now: float) -> None:
-        """The server asks us to go on at another one, which has fewer clients.
-
-        The session has just been heard of, so it lives for longer than the attempt may take: until that has failed we are still
-        connected as far as anybody else is concerned.  But who has a persistent watch must know that it may miss something."""
-        if self._close_call is not None:
-            return
+    def _on_sent(self, address: Address, now: float) -> None:
+        """The server asks us to go on at another one.  What it was asked it still answers, and not all can be asked again."""
         if self.phase is Phase.GREETING and self._is_sent:
             raise ProtocolError("we were sent there, and it sends us on")
-        self._is_sent = True
+        if self.phase is not Phase.OPEN:
+            self._move(address, now)
+        elif self._close_call is None and self._sent_to is None:
+            self._sent_to = address
+            self._leave_by = now + min(limits.LEAVE_S_MAX, self._ping_s / 4)  # nothing is sent meanwhile, not even a ping
+
+    def _move(self, address: Address, now: float) -> None:
+        """The session has just been heard of, so it lives for longer than the attempt may take: until that has failed we are still
+        connected as far as anybody else is concerned.  But who has a persistent watch must know that it may miss something."""
+        self._is_sent, self._sent_to = True, None
         if self.phase is Phase.OPEN:
             self._is_moving = True
             self._give_up_at = now + self.timeout_s
@@ -454,7 +470,7 @@ class Session:
     def _on_record(self, record: bytes, now: float) -> None:
         header = records.decode_reply_header(record)
         if header.xid == Xid.MOVE:
-            self._move(_address_in(record), now)
+            self._on_sent(_address_in(record), now)
         elif self.phase is Phase.GREETING:
             self._on_response(records.ConnectResponse.decode(record), now)
         elif self.phase is Phase.PROVING:
@@ -532,7 +548,7 @@ class Session:
         """The session is over for good: whoever waits is told."""
         if self.phase is Phase.OVER:
             return
-        self.phase = Phase.OVER
+        self.phase, self._sent_to = Phase.OVER, None
         self._ended_with = error
         is_closed = state is KeeperState.CLOSED
         for call in self.flow.pending:

@@ -16,7 +16,7 @@ from fastzk.client.results import AsyncResult
 from fastzk.client.retry import Backoff
 from fastzk.client.session import FAREWELL, Phase, Session
 from fastzk.data import WatchedEvent
-from fastzk.defs import OpCode, Xid
+from fastzk.defs import OpCode
 from fastzk.limits import REPLY_BYTES_MAX
 from fastzk.wire import frames, records
 from support.chaos.caller import Caller
@@ -48,8 +48,6 @@ class TappedSession(Session):
         for record in frames.split_message(message, REPLY_BYTES_MAX):
             if self.tap.connection is not None:
                 self.tap.received(record, now_ns)
-            if self._close_call is None and records.decode_reply_header(record).xid == Xid.MOVE:
-                break  # the client goes, and asks again for what stands behind it
 
     def take_message(self, now: float) -> bytes | None:
         is_new = self.phase is Phase.GREETING and self.tap.connection is None

@@ -16,9 +16,6 @@ from fastzk.node.engine.housekeeping import config_text
 from fastzk.node.worker.io_loop import Loop
 from fastzk.node.worker.serve import Server
 
-# A client leaves as soon as it hears that it should; one that is stopped must not hold up the node's end.
-LEAVE_S_MAX = 0.5
-
 logger = logging.getLogger("fastzk.worker")
 
 
@@ -76,10 +73,10 @@ class ClientBalancer:
         return moved
 
     def leave(self, loop: Loop) -> None:
-        """This node ends: sends native clients on, and waits until they have gone, but not for long."""
+        """This node ends: sends native clients on, and serves them until they have gone, but not for long."""
         self._hear()
         staying = self._natives() - self._server.send_all_on()
-        end_s = time.monotonic() + LEAVE_S_MAX
+        end_s = time.monotonic() + limits.LEAVE_S_MAX
         loop.hurry()
         while self._natives() > staying and time.monotonic() < end_s:
             loop.turn(10)
