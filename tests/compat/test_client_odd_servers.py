@@ -14,6 +14,8 @@ import pytest
 import zmq
 
 from fastzk import Client
+from fastzk.client.hosts import Address
+from fastzk.client.server_connection import Link
 from fastzk.defs import ClientState
 from fastzk.errors import (
     ClientTimeoutError,
@@ -50,6 +52,16 @@ def test_no_server_at_all() -> None:
     with pytest.raises(ClientTimeoutError, match="none of 1 servers"):
         client.start(timeout=0.3)
     assert client.state is ClientState.LOST
+
+
+def test_a_server_that_says_nothing_may_be_slow_or_a_stranger() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as mute, zmq.Context() as context:
+        link = Link(context, Address(*mute.getsockname()), 1, 0.5)
+        try:
+            assert link.monitor.poll(int(WAIT_S * 1000))
+            assert link.take_news() == (False, f"{link.address} is too slow, or does not speak ZeroMQ")
+        finally:
+            link.close()
 
 
 def test_servers_that_refuse_or_do_not_exist_are_passed_over(engine: TinyEngine) -> None:
