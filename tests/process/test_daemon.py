@@ -210,6 +210,30 @@ def test_an_orderly_end(disk: Path, number: signal.Signals) -> None:
         ensemble.restart(node)
 
 
+@pytest.mark.parametrize("children", [1, 2])
+@pytest.mark.parametrize("is_for_all", [False, True], ids=["the node", "all its processes"])
+def test_an_end_while_it_starts(disk: Path, children: int, is_for_all: bool) -> None:
+    """As soon as the engine is there, or a worker: neither has a handler yet."""
+    with Ensemble(1, disk) as ensemble:
+        node = ensemble.node(1)
+        with Client(node.native_host) as client:
+            for number in range(20):
+                client.create(f"/{number}", bytes(1_000_000))
+        assert node.process is not None
+        command = node.process.args
+        assert node.stop() == 0
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, start_new_session=True) as process:
+            forked = Path(f"/proc/{process.pid}/task/{process.pid}/children")
+            while len(forked.read_text().split()) < children:
+                assert process.poll() is None
+            (os.killpg if is_for_all else os.kill)(process.pid, signal.SIGTERM)
+            log = process.communicate(timeout=SECONDS)[1]
+        assert (process.returncode, "does not" in log, "ERROR" in log) == (0, False, False), log
+        ensemble.restart(node)
+        with Client(node.native_host) as client:
+            assert len(client.get_children("/")) == 21
+
+
 def test_a_killed_worker_is_replaced_and_the_node_goes_on(disk: Path) -> None:
     with Ensemble(1, disk) as ensemble:
         node = ensemble.node(1)

@@ -168,7 +168,6 @@ class Engine:
         disk gives back something else StartAnew, since a start knows what to do about it, or LogDamaged if this node decides
         alone."""
         signal.signal(signal.SIGTERM, self._on_sigterm)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the supervisor says when to end
         core, node_id = self._core, self._config.node_id
         logger.info(
             "node %d: log of %d entries, last zxid %#x, epoch %#x",

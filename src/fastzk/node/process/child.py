@@ -1,4 +1,4 @@
-"""What a child process does first: die with its parent, run on its cores, and be found in a process list."""
+"""How a child process begins: it has its own signals, dies with its parent, runs on its cores, and is found in a process list."""
 
 from __future__ import annotations
 
@@ -9,6 +9,23 @@ import signal
 from collections.abc import Sequence
 
 from fastzk.node.process._prctl import set_death_signal, set_task_name
+
+
+def fork() -> int:
+    """As os.fork(), but the child has none of its parent's handlers, with which it would not notice a signal.
+
+    SIGTERM ends it until it has a handler of its own.  Ctrl-C does not: the supervisor says when to end."""
+    handlers = {signal.SIGCHLD: signal.SIG_DFL, signal.SIGTERM: signal.SIG_DFL, signal.SIGINT: signal.SIG_IGN}
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, handlers)
+    try:
+        pid = os.fork()
+        if not pid:
+            signal.set_wakeup_fd(-1)
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
+        return pid
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 def die_with_parent(parent_pid: int) -> None:

@@ -58,6 +58,8 @@ WORKER_END_S, ENGINE_END_S = 5.0, 10.0
 ADMIN_NICENESS = 10
 # How long an engine may take to give the lead to another node; it gives up by itself before that.
 HANDOVER_S = 3.0
+# Of an engine.  One that still reads its files has nothing to hand over, and is ended by the signal itself.
+ENDED_AS_TOLD = (0, -signal.SIGTERM)
 
 # A node that a full disk has ended looks so often for room, and starts anew when there is so much: a file of the log, and more.
 FULL_S = 1.0
@@ -261,13 +263,11 @@ class Supervisor:
     def _fork(self, name: str, body: Callable[[], None]) -> int:
         sys.stdout.flush()
         sys.stderr.flush()
-        pid = os.fork()
+        pid = child.fork()
         if pid:
             return pid
         status = 1
         try:
-            signal.set_wakeup_fd(-1)
-            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
             child.die_with_parent(self._pid)
             child.set_name(f"fzk{self._config.node_id}-{name}")
             child.pin(self._cores.of(name))
@@ -359,8 +359,6 @@ class Supervisor:
 
     def _run_admin(self) -> None:
         os.nice(ADMIN_NICENESS)
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the supervisor says when to end
         from fastzk.node.http.process import HttpConfig, run_http  # with asyncio and h11
 
         os.close(self._arena_fd)
@@ -399,7 +397,7 @@ class Supervisor:
     def _engine_ended(self, status: int) -> None:
         self._engine_pid = 0
         self._kill_workers(signal.SIGKILL, WORKER_END_S)
-        if self._is_ending and status == 0:
+        if self._is_ending and status in ENDED_AS_TOLD:
             self._status = 0
             return
         if status == STATUS_RESTART or (status == STATUS_FULL and self._has_room()):
@@ -453,7 +451,7 @@ class Supervisor:
                 self._wait_for(self._engine_pid, ENGINE_END_S)
                 status = 1
             self._engine_pid = 0
-            self._status = 0 if status == 0 else 1
+            self._status = 0 if status in ENDED_AS_TOLD else 1
         elif self._restart_s is not None:
             self._status = 0
 

@@ -158,7 +158,6 @@ class Worker:
         raise_descriptor_limit()
         signal.set_wakeup_fd(self._wake_write.fileno(), warn_on_full_buffer=False)
         signal.signal(signal.SIGTERM, self._on_sigterm)
-        signal.signal(signal.SIGINT, signal.SIG_IGN)  # the supervisor says when to end
         try:
             start_zxid = self._greet_engine()
             if start_zxid is not None:
