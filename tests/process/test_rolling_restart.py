@@ -141,6 +141,18 @@ def test_reads_between_pipelined_writes_outlast_a_rolling_restart(tmp_path: Path
         piping.result()
 
 
+def test_who_stops_as_its_node_dies_ends_its_session_at_another(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "CLOSE_ELSEWHERE_S", 15.0)  # on a machine that other tests keep busy
+    with Ensemble(3, tmp_path) as ensemble:
+        with Client(ensemble.native_hosts, timeout=40.0, randomize_hosts=False) as client:
+            client.create("/mine", ephemeral=True)
+            ensemble.node(1).kill9()
+            last = client.create_async("/last")
+        assert last.get() == "/last"
+        with Client(ensemble.native_hosts, linearizable=True) as client:
+            assert sorted(client.get_children("/")) == ["last", "zookeeper"]
+
+
 def test_a_rolling_restart_stops_nobody_and_ends_no_session(tmp_path: Path) -> None:
     with Ensemble(3, tmp_path) as ensemble:
         writers = [Writer(ensemble, number) for number in range(3)]

@@ -298,6 +298,30 @@ def test_client_and_server_whatever_happens(steps: list[str]) -> None:
     check(world)
 
 
+@settings(deadline=None, max_examples=100)
+@given(STEPS, st.lists(st.sampled_from(["send", "apply", "hear 0", "hear 1", "receive", "cut", "move"]), max_size=8))
+def test_close_ends_the_session_whatever_becomes_of_its_connection(before: list[str], behind: list[str]) -> None:
+    world = World()
+    world.tick()
+    for step in before:
+        world.step(step)
+    world.settle()
+    session_id = world.session.session_id % 2**64
+    world.write()
+    world.session.close(world.now)
+    for step in behind:
+        world.step(step)
+    for _ in range(50):
+        world.tick(0.1)
+        world.send()
+        world.settle_node()
+        world.receive()
+    assert (world.session.phase, len(world.answers)) == (Phase.OVER, len(world.calls))
+    if behind.count("cut") < WORKERS:  # else it may have tried all, and given up
+        assert session_id not in [each for each, _, _ in world.node.machine.sessions()]
+        assert f"w{len(world.calls) - 1}" in [name for _, name in made_in_order(world)]
+
+
 def test_the_story_reaches_what_it_is_about() -> None:
     """The steps above do lead to repeats, changes that are missed at first, and expiry, or the test would show nothing."""
     world = World()

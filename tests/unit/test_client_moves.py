@@ -205,21 +205,25 @@ def test_stop_during_a_move_still_ends_the_session() -> None:
     assert isinstance(request, records.CloseSession)
 
 
-def test_stop_during_a_move_that_fails_ends_at_once() -> None:
+def test_stop_during_a_move_that_fails_goes_back_to_its_own_hosts() -> None:
     script = Script(version=1).connect()
     script.receive(move("elsewhere:7"))
     script.session.close(script.now)
     script.tick()
     script.session.on_lost(script.now, "refused")
-    script.session.close(script.now)
-    assert script.session.phase is Phase.OVER
+    script.connect()
+    ((_, request),) = script.sent()
+    assert (script.session.address, request) == (Address("h0", 2281), records.CloseSession())
 
 
-def test_one_that_is_closing_stays() -> None:
+def test_one_whose_close_is_on_its_way_waits_for_the_answer() -> None:
     script = Script(version=1).connect()
     script.session.close(script.now)
+    ((header, _),) = script.sent()
     script.receive(move("elsewhere:7"))
-    assert script.session.phase is Phase.OPEN
+    script.tick()
+    script.receive(script.reply(header.xid))
+    assert (script.session.phase, script.session.attempt) == (Phase.OVER, 1)
 
 
 @pytest.mark.parametrize("address", [None, "", "a:0", "a:b", "a:1,b:2"])

@@ -150,6 +150,7 @@ def test_a_write_that_was_sent_is_not_said_to_be_undone() -> None:
     script.session.on_lost(script.now, "cut")
     script.submit(put("/2"))
     script.session.close(script.now)
+    script.advance(limits.CLOSE_ELSEWHERE_S)
     assert answers(script) == [("/1", ConnectionLoss), ("/2", ConnectionClosedError)]
 
 
@@ -376,7 +377,7 @@ def test_watches_end_with_the_session(how: str) -> None:
         script.respond(timeout_ms=0, session_id=0)
         state = KeeperState.EXPIRED_SESSION
     else:
-        script.session.on_lost(script.now, "cut")
+        script.lose()
         script.take()
         script.session.close(script.now)
         state = KeeperState.CLOSED

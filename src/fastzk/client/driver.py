@@ -104,7 +104,7 @@ class Driver:
         return self.lane.is_over
 
     def stop(self, callbacks_timeout_s: float | None = None) -> None:
-        """Closes the session if a connection stands, then ends both threads.
+        """Closes the session if a server is to be had, then ends both threads.
 
         A callback that does not come back is waited for, for so long (None: without end); not when it is the caller."""
         self.is_stopping = True

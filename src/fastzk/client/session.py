@@ -15,7 +15,7 @@ Rules:
   * A server may send us to another one.  As a rule no listener is told of that; see _on_sent and _move.
   * Nothing waits for ever: without a connection for as long as a session lives, what waits fails (ConnectionLoss)."""
 
-import struct
+import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from enum import Enum
@@ -25,13 +25,13 @@ from fastzk import limits
 from fastzk.client import unanswered
 from fastzk.client._pipeline import Pipeline
 from fastzk.client.call import Answer, Call, Outcome, StateChange
-from fastzk.client.hosts import Address, HostRing, parse_hosts
+from fastzk.client.hosts import Address, HostRing
+from fastzk.client.own_frames import PING, address_in, sasl_frame
 from fastzk.client.retry import Backoff
 from fastzk.client.watching import SessionWatches
 from fastzk.defs import PASSWORD_SIZE, KeeperState, OpCode, Xid
 from fastzk.errors import (
     AuthFailedError,
-    ConfigurationError,
     ConnectionClosedError,
     ConnectionLoss,
     FastzkError,
@@ -40,18 +40,16 @@ from fastzk.errors import (
     SessionExpiredError,
 )
 from fastzk.wire import frames, records
-from fastzk.wire.jute import BUFFER, STRING, RecordError, decode_fields
+from fastzk.wire.jute import RecordError
 
 if TYPE_CHECKING:
     from fastzk.client.proof import Proof
 
-_FRAME_HEAD = struct.Struct("!iii")  # size, xid, operation
-_FRAME_HEAD_EXTRA = 8  # of the head, what the size counts
-_PING = _FRAME_HEAD.pack(_FRAME_HEAD_EXTRA, Xid.PING, OpCode.PING)
 # Bits of protocolVersion: results are wanted, or kept; we go where we are sent; we were sent here; how large may a request be?
 _REMEMBERS, _FOLLOWS, _SENT, _ASKS = 1, 2, 4, 8
 FAREWELL = b""  # the message that says, either way: this connection is over
 NO_PASSWORD = bytes(PASSWORD_SIZE)
+_NOT_CLOSED = "stopped, and no server has answered: the session may live until it times out"
 
 
 class Phase(Enum):
@@ -129,6 +127,7 @@ class Session:
         self._greeted_at = self._opened_at = now
         self._give_up_at = now + timeout_s
         self._close_by = now
+        self._close_elsewhere_by = -math.inf  # until when it is worth looking for a server only to end the session
 
     # ---- what the driver reads
 
@@ -164,7 +163,7 @@ class Session:
             return self.flow.take_calls(b"", now)
         self._is_ping_due = False
         self._pings.append(now)
-        return self.flow.take_calls(_PING, now)
+        return self.flow.take_calls(PING, now)
 
     def deadline(self) -> float | None:
         """When tick() must be called at the latest."""
@@ -176,15 +175,14 @@ class Session:
             case Phase.OPENING | Phase.GREETING | Phase.PROVING:
                 due = self._open_by
             case Phase.OPEN if self._sent_to is not None:
-                return self._leave_by if self.flow.pending else self.flow.heard_at
+                due = self._leave_by if self.flow.pending else self.flow.heard_at
             case Phase.OPEN:
                 due = self.flow.heard_at + self._silence_s
                 if not self._is_ping_due:
                     due = min(due, self.flow.sent_at + self._ping_s)
-                if self._close_call is not None:
-                    due = min(due, self._close_by)
-                return due
-        return min(due, self._give_up_at) if self.flow.queue else due
+        if self._close_call is not None:
+            return min(due, self._closing_ends_at)
+        return min(due, self._give_up_at) if self.flow.queue and self.phase is not Phase.OPEN else due
 
     # ---- what the driver tells
 
@@ -203,6 +201,8 @@ class Session:
 
     def tick(self, now: float) -> None:
         """Does what is due."""
+        if self._close_call is not None and now >= self._closing_ends_at:
+            self._end(_NOT_CLOSED)
         if self._sent_to is not None and (now >= self._leave_by or not self.flow.pending):
             self._move(self._sent_to, now)
         match self.phase:
@@ -253,16 +253,13 @@ class Session:
             self._lose(now, f"{self.address} does not keep to the protocol: {error}")
 
     def close(self, now: float) -> None:
-        """Ends the session: after the calls that wait, if a connection stands; else at once."""
-        if self._is_moving or self._sent_to is not None:
-            return  # the session lives, and in a moment there is somebody to tell; the driver asks again
-        if self.phase is Phase.OPEN:
-            if self._close_call is None:
-                self._close_call = Call(OpCode.CLOSE_SESSION, b"", is_own=True)
-                self.flow.queue.append(self._close_call)
-                self._close_by = now + self.timeout_s / 2
-        else:
-            self._end("stopped")
+        """Ends the session, after the calls that wait.  If a connection has just been lost, or is meanwhile, each server is tried
+        once, for a short time; listeners are told nothing of that."""
+        if self.phase is not Phase.OPEN and self._close_call is None and now >= self._close_elsewhere_by:
+            self._end(_NOT_CLOSED if self.session_id else "stopped")
+        elif self._close_call is None and self.phase is not Phase.OVER:
+            self._queue_close()
+            self._close_by = now + self.timeout_s / 2
 
     def abort(self, reason: str) -> None:
         """Ends everything here and now, without a word to the server."""
@@ -311,7 +308,10 @@ class Session:
         if response.timeout_ms <= 0:
             if not self.session_id:
                 raise ProtocolError("it refuses a new session")
-            self._expire(now)
+            if self._close_call is None:
+                self._expire(now)
+            else:
+                self._end("stopped")
             return
         if response.password is None or len(response.password) != PASSWORD_SIZE:
             raise ProtocolError(f"a password of {len(response.password or b'')} bytes")
@@ -328,7 +328,7 @@ class Session:
 
             self._proofs = [Proof(each) for each in credentials]
             self.phase = Phase.PROVING
-            self._opening = _sasl_frame(b"")
+            self._opening = sasl_frame(b"")
         else:
             self._begin(now)
 
@@ -345,7 +345,7 @@ class Session:
         if answer is None:
             del self._proofs[0]
         if self._proofs:
-            self._opening = _sasl_frame(answer or b"")
+            self._opening = sasl_frame(answer or b"")
         else:
             self._begin(now)
 
@@ -364,7 +364,9 @@ class Session:
         if is_less or not self.flow.is_remembered:
             self._fail_each(unanswered.take_unfit(self.flow))
         self._begin_prelude()
-        self._outcomes.append(StateChange(KeeperState.CONNECTED, f"session {self.session_id:#x} at {self.address}"))
+        if self._close_call is not None and self._close_call not in self.flow.queue:
+            self._queue_close()
+        self._tell(KeeperState.CONNECTED, f"session {self.session_id:#x} at {self.address}")
 
     def _begin_prelude(self) -> None:
         prelude: list[Call] = []
@@ -379,7 +381,7 @@ class Session:
         reason = f"session {self.session_id:#x} has expired"
         self.session_id, self.password = 0, NO_PASSWORD
         self._is_sent = self._is_moving = False
-        self.timeout_s = self._wanted_timeout_s
+        self.timeout_s, self._close_elsewhere_by = self._wanted_timeout_s, -math.inf
         self._outcomes.append(StateChange(KeeperState.EXPIRED_SESSION, reason))
         self._can_repeat = True
         assert not self.flow.pending, "they went back into the queue with the connection"
@@ -394,15 +396,14 @@ class Session:
             self._move(self._sent_to, now)
             return
         self.fault = reason
-        if self._close_call is not None:
-            self._end(reason)
-            return
         if self._is_sent:
             self._lose_move(now, reason)
             return
         if self.phase is not Phase.OPEN:
             is_round_over = self.hosts.on_failed()
             self._become_idle(now + self._backoff.next_s() if is_round_over else now)
+            if is_round_over and self._close_call is not None:
+                self._end(_NOT_CLOSED)
             return
         # A server that takes us and drops us at once is not to be stormed.
         if now - self._opened_at >= limits.BACKOFF_MAX_S:
@@ -410,9 +411,17 @@ class Session:
             self._become_idle(now)
         else:
             self._become_idle(now + self._backoff.next_s())
-        self._give_up_at = now + self.timeout_s
+        self._leave(now)
+        self._tell(KeeperState.CONNECTING, reason)
+
+    def _leave(self, now: float) -> None:
+        """A connection that was open is no more."""
+        self._give_up_at, self._close_elsewhere_by = now + self.timeout_s, now + limits.CLOSE_ELSEWHERE_S
         self._fail_each(unanswered.take_back(self.flow))
-        self._outcomes.append(StateChange(KeeperState.CONNECTING, reason))
+
+    def _tell(self, state: KeeperState, reason: str) -> None:
+        if self._close_call is None:
+            self._outcomes.append(StateChange(state, reason))
 
     def _on_sent(self, address: Address, now: float) -> None:
         """The server asks us to go on at another one.  What it was asked it still answers, and not all can be asked again."""
@@ -420,7 +429,7 @@ class Session:
             raise ProtocolError("we were sent there, and it sends us on")
         if self.phase is not Phase.OPEN:
             self._move(address, now)
-        elif self._close_call is None and self._sent_to is None:
+        elif self._sent_to is None:
             self._sent_to = address
             self._leave_by = now + min(limits.LEAVE_S_MAX, self._ping_s / 4)  # nothing is sent meanwhile, not even a ping
 
@@ -430,11 +439,10 @@ class Session:
         self._is_sent, self._sent_to = True, None
         if self.phase is Phase.OPEN:
             self._is_moving = True
-            self._give_up_at = now + self.timeout_s
             self._move_by = now + self._ping_s
             if self.watches.has_persistent or any(call.op == OpCode.ADD_WATCH for call in self.flow.pending):
-                self._outcomes.append(StateChange(KeeperState.CONNECTING, f"{self.address} sends us to {address}"))
-            self._fail_each(unanswered.take_back(self.flow))
+                self._tell(KeeperState.CONNECTING, f"{self.address} sends us to {address}")
+            self._leave(now)
         self.hosts.prefer(address)
         self._become_idle(now)
 
@@ -448,7 +456,7 @@ class Session:
             return
         self._moves_failed += 1
         if self._is_moving:
-            self._outcomes.append(StateChange(KeeperState.CONNECTING, reason))
+            self._tell(KeeperState.CONNECTING, reason)
         self._is_sent = self._is_moving = False
         self._become_idle(now)
 
@@ -460,9 +468,7 @@ class Session:
     # ---- an open connection
 
     def _tick_open(self, now: float) -> None:
-        if self._close_call is not None and now >= self._close_by:
-            self._end(f"{self.address} did not close the session in time")
-        elif now >= self.flow.heard_at + self._silence_s:
+        if now >= self.flow.heard_at + self._silence_s:
             self._lose(now, f"{self.address} is silent")
         elif now >= self.flow.sent_at + self._ping_s:
             self._is_ping_due = True
@@ -470,7 +476,7 @@ class Session:
     def _on_record(self, record: bytes, now: float) -> None:
         header = records.decode_reply_header(record)
         if header.xid == Xid.MOVE:
-            self._on_sent(_address_in(record), now)
+            self._on_sent(address_in(record), now)
         elif self.phase is Phase.GREETING:
             self._on_response(records.ConnectResponse.decode(record), now)
         elif self.phase is Phase.PROVING:
@@ -535,6 +541,14 @@ class Session:
 
     # ---- endings
 
+    def _queue_close(self) -> None:
+        self._close_call = Call(OpCode.CLOSE_SESSION, b"", is_own=True)
+        self.flow.queue.append(self._close_call)
+
+    @property
+    def _closing_ends_at(self) -> float:
+        return self._close_by if self.phase is Phase.OPEN else min(self._close_by, self._close_elsewhere_by)
+
     def _refuse(self, reason: str) -> None:
         """Nothing may be done under a weaker identity than the user wants."""
         self._end(reason, KeeperState.AUTH_FAILED, AuthFailedError)
@@ -573,17 +587,3 @@ class Session:
         for call in calls:
             self._fail(call, error(reason))  # each its own, since raising one writes a traceback into it
         calls.clear()
-
-
-def _sasl_frame(token: bytes) -> bytes:
-    return _FRAME_HEAD.pack(_FRAME_HEAD_EXTRA + 4 + len(token), Xid.AUTH, OpCode.SASL) + BUFFER.encode(token)
-
-
-def _address_in(record: bytes) -> Address:
-    """Where a server sends us.  Raises ProtocolError."""
-    (text,), _ = decode_fields([STRING], record, records.REPLY_HEADER_SIZE)
-    try:
-        (address,), _ = parse_hosts(text or "")
-    except (ConfigurationError, ValueError) as error:
-        raise ProtocolError(f"it sends us to {text!r}") from error
-    return address
