@@ -40,7 +40,7 @@ def test_fastzk_says_why_members_are_refused(ensemble: GrowingEnsemble, tmp_path
     for words, told in [
         (("reconfig", "-remove", "3"), "only the super user may change the members"),
         ((*me, "reconfig", "-add", "foo"), "'server.foo' is not server.N=HOST:PORT"),
-        ((*me, "reconfig", "-add", "1=127.0.0.1:9"), "remove it, then add it at 127.0.0.1:9; a server is ID=HOST:PORT"),
+        ((*me, "reconfig", "-add", "1=127.0.0.1:9"), "remove it, then add it at 127.0.0.1:9\n"),
     ]:
         assert told in fastzk(tmp_path, "-s", ensemble.native_hosts, *words, code=1).stderr
 

@@ -9,6 +9,9 @@ from pathlib import Path
 import pexpect
 import pytest
 
+from fastzk import Client
+from fastzk.errors import BadVersionError, ReconfigInProcessError
+from fastzk.testing.ensemble import wait_for
 from support.command import PROGRAM, environment, fastzk
 from support.growing import SUPER, GrowingEnsemble
 
@@ -50,6 +53,9 @@ def test_members_come_from_a_file_and_leave_only_when_that_is_meant(ensemble: Gr
     terminal.expect(pexpect.EOF)
     assert members() == before
     assert "7 was no member" in fastzk(tmp_path, "reconfig", "-remove", "7", **me).stderr
+    assert "7, 8, 9 was no member" in fastzk(tmp_path, "reconfig", "-remove", "7", "-remove", "8,9", **me).stderr
+    assert "both say who" in fastzk(tmp_path, *asked, "-members", first, code=2, **me).stderr
+    assert fastzk(tmp_path, "reconfig", "-remove", "1", "-remove", "2", code=1, **me).stderr == "fastzk: no member is a voter\n"
     fastzk(tmp_path, *asked, "--yes", **me)
     assert members() == [first]
 
@@ -62,3 +68,27 @@ def test_who_keeps_the_members_from_changing_is_named(ensemble: GrowingEnsemble,
     told = fastzk(tmp_path, "reconfig", "-add", absent, code=1, **me).stderr
     assert f"the members stay as they are: {absent}" in told
     assert "did not come" in told
+
+
+def test_who_interrupts_a_change_is_told_that_it_goes_on(ensemble: GrowingEnsemble, tmp_path: Path) -> None:
+    me = {"FASTZK_SERVERS": ensemble.native_hosts, "FASTZK_AUTH": f"digest:{SUPER}"}
+    node = ensemble.add()
+    absent = ensemble.spec(node)
+    ensemble.leave(node)
+    with Client(ensemble.native_hosts, auth_data=[("digest", SUPER)]) as client:
+
+        def is_under_way() -> bool:
+            try:
+                client.reconfig(None, "77", None, 0x7777)
+            except (BadVersionError, ReconfigInProcessError) as error:
+                return isinstance(error, ReconfigInProcessError)
+            raise AssertionError("that is not its version")
+
+        terminal = pexpect.spawn(
+            PROGRAM, ["reconfig", "-add", absent], env=environment(tmp_path, **me), encoding="utf-8", timeout=60
+        )
+        wait_for(is_under_way, 60, "the change to begin")
+        terminal.sendintr()
+        terminal.expect("the change is not taken back")
+        assert "another change of members is under way" in fastzk(tmp_path, "reconfig", "-remove", "7", code=1, **me).stderr
+        terminal.expect(pexpect.EOF)

@@ -119,7 +119,8 @@ def test_a_quota_of_requests_holds_at_a_worker_that_begins_later(tmp_path: Path)
         node.kill_worker()
         wait_for(lambda: monitored(node.zk), SECONDS, "another worker")
         assert -127 in errors()
-        fastzk(tmp_path, "-s", server, "delquota", "/a", "-r")
+        fastzk(tmp_path, "-s", server, "delquota", "/a", "-r", "-N")
+        assert "100" not in fastzk(tmp_path, "-s", server, "listquota", "/a").stdout
         wait_for(lambda: errors() == {0}, SECONDS, "no ThrottledOp")
         fastzk(tmp_path, "-s", server, "setquota", "ip:10.0.0.7", "-r", "3", "-u", "2")
         assert errors() == {0}, "it is another client"

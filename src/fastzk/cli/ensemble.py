@@ -14,6 +14,7 @@ import re
 import sys
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
+from functools import partial
 
 import click
 
@@ -28,10 +29,12 @@ from fastzk.client.transaction import TransactionRequest
 from fastzk.config import ConfigError
 from fastzk.errors import (
     BadArgumentsError,
+    ConnectionLoss,
     FastzkError,
     NewConfigNoQuorumError,
     NoAuthError,
     NoNodeError,
+    ReconfigInProcessError,
     RolledBackError,
     UnimplementedError,
 )
@@ -41,8 +44,8 @@ _MEMBER = re.compile(r"server\.(?P<id>\d+)\s*=\s*(?P<where>\S.*)")
 _QUOTAS = "/zookeeper/quota"
 _LIMITS, _STATISTICS = "zookeeper_limits", "zookeeper_stats"
 # The options of setquota and delquota, and what they mean in the text.
-_KEYS = {"-n": "count", "-b": "bytes", "-N": "countHardLimit", "-B": "byteHardLimit"}
-_KEYS |= {"-r": "requestsPerSecond", "-u": "requestsUnderWay"}
+_KEYS = {"count": "count", "bytes_": "bytes", "count_hard": "countHardLimit", "bytes_hard": "byteHardLimit"}
+_KEYS |= {"per_second": "requestsPerSecond", "under_way": "requestsUnderWay"}
 _CLIENTS = "/zookeeper/clients/"
 _HELP = {"-n": "Znodes; more are told of in the log.", "-b": "Bytes; more are told of in the log."}
 _HELP |= {"-N": "Znodes; more are refused.", "-B": "Bytes; more are refused."}
@@ -76,10 +79,18 @@ def config(context: click.Context, connection: Connection, is_for_clients: bool,
     watch.wait()
 
 
+def _joined(context: click.Context, parameter: click.Parameter, lists: tuple[str, ...]) -> str | None:
+    """A list may be said in parts, each behind its option."""
+    return ",".join(filter(None, lists)) or None
+
+
+_list_option = partial(click.option, multiple=True, callback=_joined)
+
+
 @click.command()
-@click.option("-add", "joining", metavar="SERVERS", help="These join, as in 4=HOST:PORT;HOST:PORT,...")
-@click.option("-remove", "leaving", metavar="IDS", help="These leave.")
-@click.option("-members", "members", metavar="SERVERS", help="All that there will be, instead of the two others.")
+@_list_option("-add", "joining", metavar="SERVERS", help="These join, as in 4=HOST:PORT;HOST:PORT,...")
+@_list_option("-remove", "leaving", metavar="IDS", help="These leave.")
+@_list_option("-members", "members", metavar="SERVERS", help="All that there will be, instead of the two others.")
 @click.option(
     "-file", "file", type=click.Path(exists=True, dir_okay=False), help="All that there will be: a line server.ID=... each."
 )
@@ -99,6 +110,8 @@ def reconfig(
 ) -> None:
     """Changes the members of the ensemble, and tells them; for the super user."""
     if file is not None:
+        if members:
+            raise click.UsageError("-file and -members both say who the members will be")
         wanted = _members_in(file)
         members = ",".join(wanted.values())
         found = _check_leaving(connection.client, file, set(wanted), is_sure)
@@ -125,6 +138,13 @@ def reconfig(
         raise click.ClickException(
             f"the members stay as they are: {_who_is_missing(connection.client, asked[0] or asked[2])}"
         ) from None
+    except ReconfigInProcessError:
+        raise click.ClickException(
+            "another change of members is under way; when it has ended, `fastzk config` has its result"
+        ) from None
+    except (KeyboardInterrupt, ConnectionLoss):
+        click.echo("fastzk: the change is not taken back, and may still be made; `fastzk config` has the members", err=True)
+        raise
     text = data.decode(errors="replace")
     connection.say(text.splitlines(), f"{text}\n{text_of_stat(stat)}" if with_stat else text)
     if strangers:
@@ -144,8 +164,7 @@ def setquota(connection: Connection, /, path: str, **given: int | None) -> None:
     """Limits what PATH and all below it may hold, and how often it is asked; limits that are not named stay as they are.
 
     Instead of a path, ip:10.0.0.7 or sasl:alice limits what that client asks."""
-    names = ("count", "bytes_", "count_hard", "bytes_hard", "per_second", "under_way")
-    changed = {key: value for key, name in zip(_KEYS.values(), names, strict=True) if (value := given[name]) is not None}
+    changed = {key: value for name, key in _KEYS.items() if (value := given[name]) is not None}
     if not changed:
         raise click.UsageError("how much? -n COUNT, -b BYTES; -N and -B refuse what is more; -r REQUESTS in a second")
     is_client = not path.startswith("/")
@@ -188,20 +207,20 @@ def listquota(connection: Connection, path: str) -> None:
 
 @click.command()
 @click.argument("path", callback=filled)
-@click.option("-n", "doomed", flag_value="-n", help="The soft limit of znodes only.")
-@click.option("-b", "doomed", flag_value="-b", help="The soft limit of bytes only.")
-@click.option("-N", "doomed", flag_value="-N", help="The hard limit of znodes only.")
-@click.option("-B", "doomed", flag_value="-B", help="The hard limit of bytes only.")
-@click.option("-r", "doomed", flag_value="-r", help="The limit of requests in a second only.")
-@click.option("-u", "doomed", flag_value="-u", help="The limit of unanswered writes only.")
+@click.option("-n", "count", is_flag=True, help="The soft limit of znodes.")
+@click.option("-b", "bytes_", is_flag=True, help="The soft limit of bytes.")
+@click.option("-N", "count_hard", is_flag=True, help="The hard limit of znodes.")
+@click.option("-B", "bytes_hard", is_flag=True, help="The hard limit of bytes.")
+@click.option("-r", "per_second", is_flag=True, help="The limit of requests in a second.")
+@click.option("-u", "under_way", is_flag=True, help="The limit of unanswered writes.")
 @pass_connection
-def delquota(connection: Connection, path: str, doomed: str | None) -> None:
-    """Takes the quota of PATH away, or one limit of it."""
+def delquota(connection: Connection, /, path: str, **named: bool) -> None:
+    """Takes the quota of PATH away, or only the limits that are named."""
     client, home = _quota_client(connection), _home_of(path)
     if client.exists(f"{home}/{_LIMITS}") is None:
         raise click.ClickException(f"{path} has no quota")
-    if doomed is not None:
-        _change_limits(client, home, {_KEYS[doomed]: -1})
+    if lifted := {key: -1 for name, key in _KEYS.items() if named[name]}:
+        _change_limits(client, home, lifted)
         return
     transaction = client.transaction()
     transaction.delete(f"{home}/{_LIMITS}")
@@ -294,10 +313,13 @@ def _why_refused(asked: tuple[str | None, str | None, str | None, int], config: 
 
     example = "a server is ID=HOST:PORT;HOST:PORT, the second for its clients, as in 4=10.0.0.4:2881;10.0.0.4:2181"
     try:
-        now = parse_reconfig(Texts(None, None, config, -1)).new or ()
-        wanted_members(parse_reconfig(Texts(*asked)), Members(now))
+        wanted = parse_reconfig(Texts(*asked))
     except ValueError as error:
         return f"{error}; {example}"
+    try:
+        wanted_members(wanted, Members(parse_reconfig(Texts(None, None, config, -1)).new or ()))
+    except ValueError as error:
+        return str(error)
     return f"the servers refuse these members; {example}"
 
 

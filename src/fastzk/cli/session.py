@@ -72,17 +72,17 @@ def add_watch(connection: Connection, path: str, mode: str) -> None:
 
 @click.command("removewatches")
 @click.argument("path", callback=filled)
-@click.option("-c", "removed", flag_value=WatcherType.CHILDREN, type=WatcherType, help="Those of `ls -w`.")
-@click.option("-d", "removed", flag_value=WatcherType.DATA, type=WatcherType, help="Those of `get -w` and `stat -w`.")
-@click.option(
-    "-a", "removed", flag_value=WatcherType.ANY, type=WatcherType, default=WatcherType.ANY, help="All, as without option."
-)
+@click.option("-c", "of_children", is_flag=True, help="Those of `ls -w`.")
+@click.option("-d", "of_data", is_flag=True, help="Those of `get -w` and `stat -w`.")
+@click.option("-a", "of_all", is_flag=True, help="All, as without option.")
 @click.option("-l", "is_local", is_flag=True, help="Changes nothing: without a server it is done when there is one.")
 @pass_connection
-def remove_watches(connection: Connection, path: str, removed: WatcherType, is_local: bool) -> None:
+def remove_watches(connection: Connection, path: str, of_children: bool, of_data: bool, of_all: bool, is_local: bool) -> None:
     """Takes this session's watches off PATH."""
     _check_shell(connection, "a single command has no watches but its own")
-    connection.client.remove_all_watches(path, removed)
+    named = [kind for kind, is_named in ((WatcherType.CHILDREN, of_children), (WatcherType.DATA, of_data)) if is_named]
+    for kind in [WatcherType.ANY] if of_all or not named else named:
+        connection.client.remove_all_watches(path, kind)
 
 
 @click.command()
