@@ -23,6 +23,7 @@ from fastzk.storage.new_history import EPOCHS_SKIPPED, FIRST_S, begin_history, e
 from fastzk.storage.recovery import Recovered, recover
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.stored_state import StoredState, read_directory, read_state
+from fastzk.zookeeper.first_state import check_empty
 from support.stored import ENTRIES, MEMBERS, NODE_ID, make_directory
 
 LAST = sum(map(len, ENTRIES))
@@ -146,6 +147,34 @@ def kill_at(patch: pytest.MonkeyPatch, operation: int) -> Callable[[], int]:
 
     patch.setattr(os, "rename", counted)
     return lambda: count
+
+
+@pytest.mark.parametrize("members", [ALONE, OTHERS], ids=["alone", "one of three"])
+def test_a_restore_that_was_cut_short_is_done_by_the_same_again(old: Path, tmp_path: Path, members: Members) -> None:
+    for operation in range(1, 100):
+        path = tmp_path / str(operation)
+        with pytest.MonkeyPatch.context() as patch, suppress(Killed):
+            kill_at(patch, operation)
+            restore_into(str(path), NODE_ID, read_state(str(old)), members, NOW_S)
+        if (path / "identity").exists():
+            break
+        check_empty(str(path))  # as an import asks, before it reads anything
+        assert restore_into(str(path), NODE_ID, read_state(str(old)), members, NOW_S + 60), operation
+        started(path, NODE_ID, members)
+    assert operation > 8
+
+
+@pytest.mark.parametrize("other", ["node", "members", "tree"])
+def test_another_restore_does_not_pass_it_off_as_its_own(old: Path, tmp_path: Path, other: str) -> None:
+    path = tmp_path / "new"
+    restore_into(str(path), 1, read_state(str(old)), OTHERS, NOW_S)
+    (path / "next").mkdir()
+    (path / "identity").rename(path / "next" / "identity")
+    state = read_state(str(old))
+    if other == "tree":
+        begin_history(state, OTHERS)
+    assert not restore_into(str(path), 2 if other == "node" else 1, state, ALONE if other == "members" else OTHERS, NOW_S)
+    started(path, 1, OTHERS)
 
 
 def test_a_directory_is_the_old_one_or_the_new_one_wherever_the_power_goes(tmp_path: Path) -> None:

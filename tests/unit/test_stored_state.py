@@ -115,10 +115,11 @@ def test_each_region_of_a_backup_is_checked(tmp_path: Path) -> None:
         assert "\n" not in str(told.value), region
     for size in (0, 1, HEADER_SIZE, len(whole) // 2, len(whole) - 1):
         backup.write_bytes(whole[:size])
-        with pytest.raises(StateDamaged, match=f"^{backup}: offset"):
+        with pytest.raises(StateDamaged, match=f"^{backup}: offset") as told:
             read_state(str(backup))
+    assert str(told.value).endswith("copy it again, or take another backup")
     backup.write_bytes(whole[:8] + struct.pack("<I", 9) + whole[12:])
-    with pytest.raises(StateDamaged, match="it has version 9; this program reads versions 2 and 3"):
+    with pytest.raises(StateDamaged, match=r"it has version 9; this program reads versions 2 and 3$"):
         read_state(str(backup))
 
 
@@ -136,3 +137,7 @@ def test_commands_look_into_a_directory_tell_its_damage_and_change_nothing(
     for line in ("set /app changed", "ls -w /", "delete /app/db", "create /new"):
         assert run_line(connection, line) == 1
         assert "can only be looked at" in capfd.readouterr().err
+    assert run_line(connection, "mirror /app /copy --once") == 2
+    assert "--to HOST:PORT,... says where TARGET is" in capfd.readouterr().err
+    assert run_line(connection, f"backup {path} {tmp_path}/backups/") == 2
+    assert "names a directory" in capfd.readouterr().err

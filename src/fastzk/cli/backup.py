@@ -27,9 +27,15 @@ if TYPE_CHECKING:
 COPY_BYTES = 1 << 20
 
 
+def _named_file(context: click.Context, parameter: click.Parameter, text: str) -> Path:
+    if text.endswith("/"):
+        raise click.BadParameter(f"{text!r} names a directory; say how the file in it is to be called")
+    return Path(text)
+
+
 @click.command()
 @click.argument("data_dir", type=click.Path(exists=True, file_okay=False))
-@click.argument("file", type=click.Path(dir_okay=False, path_type=Path), default="-")
+@click.argument("file", type=click.Path(dir_okay=False), default="-", callback=_named_file)
 @pass_connection
 def backup(connection: Connection, data_dir: str, file: Path) -> None:
     """Writes all that the node of DATA_DIR holds to FILE, whether it runs or not; only you can read that.
@@ -80,7 +86,7 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
     from fastzk.node.engine.logged_members import first_members
     from fastzk.node.main import parse_arguments
     from fastzk.storage.data_directory import IdentityError
-    from fastzk.storage.new_history import restore_into
+    from fastzk.storage.new_history import ANOTHER_WAS_FINISHED, restore_into
     from fastzk.storage.stored_state import read_state
 
     config = parse_arguments([*node_options, "--insecure-listen"])  # nothing listens here
@@ -90,7 +96,7 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
     znodes, time_ms = state.machine.counts["znodes"], state.end.last_time_ms
     try:
         if not restore_into(path, config.node_id, state, members, time.time()):
-            raise click.ClickException(f"{path}: an earlier `restore`, which was cut short here, is done now, and this one is not")
+            raise click.ClickException(f"{path}: {ANOTHER_WAS_FINISHED}")
     except IdentityError as error:
         raise click.ClickException(str(error)) from error
     text = f"{path}: node {config.node_id} begins with {znodes} znodes, last written to {_time(time_ms)}"

@@ -46,6 +46,8 @@ WHO_RULES = "--auth-file FILE or --tls-cert FILE says who you are, and --super-u
 class Connection:
     """One run of `fastzk`: a command, or a shell with many."""
 
+    is_stored = False  # it looks at files, not at servers
+
     def __init__(
         self,
         place: Place,

@@ -39,6 +39,7 @@ def import_zookeeper(
     from fastzk.node.engine.logged_members import first_members
     from fastzk.node.main import parse_arguments, zookeeper_log_dir
     from fastzk.storage.data_directory import IdentityError
+    from fastzk.storage.new_history import ANOTHER_WAS_FINISHED
     from fastzk.zookeeper.files import check_ended, find_files
     from fastzk.zookeeper.first_state import check_empty, config_version, found_ensemble
     from fastzk.zookeeper.reading import read_files
@@ -60,7 +61,7 @@ def import_zookeeper(
         facts = {"data_dir": path, "node": config.node_id, **_facts(found)}
         members = replace(first_members(config), version=config_version(found) + 1)
         if not found_ensemble(path, config.node_id, found, members, time.time()):
-            raise click.ClickException(f"{path}: an earlier command, which was cut short here, is done now, and this one is not")
+            raise click.ClickException(f"{path}: {ANOTHER_WAS_FINISHED}")
     except IdentityError as error:
         raise click.ClickException(str(error)) from error
     connection.say(facts, f"{path}: node {config.node_id} begins with {_told(found)}")

@@ -184,6 +184,8 @@ def mirror(connection: Connection, source: str, target: str, to: str | None, onc
 
     The servers tell of data, not of ACLs: one that changes alone is copied when the command is started again."""
     source, target = paths.normalise(source), paths.normalise(target)
+    if to is None and connection.is_stored:
+        raise click.UsageError("--data-dir can only be looked at; --to HOST:PORT,... says where TARGET is")
     other = None if to is None else connection.elsewhere(place_of(to, connection))
     with nullcontext() if other is None else closing(other):
         there = connection.client if other is None else other.client

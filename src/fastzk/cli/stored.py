@@ -61,6 +61,8 @@ class StoredClient(Client):
 class StoredConnection(Connection):
     """One run of `fastzk` with --data-dir."""
 
+    is_stored = True
+
     def __init__(self, path: str, servers: Connection) -> None:
         """servers: those that would be looked at; their user may go to others with what is found here."""
         super().__init__(

@@ -321,7 +321,7 @@ def _refuse_strangers(path: str) -> None:
     except OSError as e:
         raise IdentityError(f"{path}: {_explain(e)}") from e
     if NEXT_NAME in strange:
-        raise IdentityError(f"{path}: `restore` or `recover` was cut short here; do it again, and it goes on")
+        raise IdentityError(f"{path}: `restore`, `recover` or an import was cut short here; do it again, and it goes on")
     if strange and set(strange) <= _LATER:
         raise IdentityError(f"{path}/{IDENTITY_NAME}: missing, though the directory has been in use; {_MEMBERS_ADVICE}")
     if "version-2" in strange:

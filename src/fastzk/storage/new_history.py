@@ -40,6 +40,7 @@ from fastzk.storage.data_directory import (
     IdentityError,
     claimed,
     new_uid,
+    whose,
     write_identity,
     write_rules,
 )
@@ -55,6 +56,10 @@ from fastzk.wire.blocks import BLOCK_MEMBERS
 FIRST_S = 1_767_225_600
 EPOCHS_SKIPPED = 1 << 16
 SEED_BYTES = 16
+ANOTHER_WAS_FINISHED = (
+    "a command with other data, members or --id was cut short here; that one is done now, and this one is not.  "
+    "For this one empty the directory, and run it again"
+)
 
 _OLD_NAME = "old"  # in DATA/next: what was there before
 _FORMER = re.compile(r"former\.(\d{1,9})")
@@ -94,10 +99,11 @@ def begin_history(state: StoredState, members: Members) -> None:
 def restore_into(path: str, node_id: int, state: StoredState, members: Members, now_s: float) -> bool:
     """Makes an empty directory that of a node which founds an ensemble with this state.
 
-    False if it did something else instead: finish().  Raises IdentityError, OSError."""
+    False if it ended another's making instead, which was cut short.  Raises IdentityError, OSError."""
     with claimed(path):
         if finish(path):
-            return False
+            begin_history(state, members)
+            return is_made_of(path, node_id, state)
         if there := sorted(set(os.listdir(path)) - {LOCK_NAME, NEXT_NAME, "lost+found"}):
             raise IdentityError(f"{path}: is not empty, it holds {there[0]!r}; a backup is restored into an empty --data-dir")
         begin_history(state, members)
@@ -137,11 +143,23 @@ def _write_files(disk: Disk, made: str, node_id: int, state: StoredState, epoch:
 
 def finish(path: str) -> bool:
     """Ends what write_directory() was killed in.  True if no node could have started before that.  Raises OSError."""
-    disk, made = RealDisk(), f"{path}/{NEXT_NAME}"
-    is_cut = disk.exists(f"{made}/{IDENTITY_NAME}") and not disk.exists(f"{path}/{IDENTITY_NAME}")
-    if is_cut or disk.exists(f"{made}/{_OLD_NAME}/{IDENTITY_NAME}"):
+    disk, is_cut = RealDisk(), is_cut_short(path)
+    if is_cut or disk.exists(f"{path}/{NEXT_NAME}/{_OLD_NAME}/{IDENTITY_NAME}"):
         _put_in_place(disk, path)
     return is_cut
+
+
+def is_cut_short(path: str) -> bool:
+    """Whether write_directory() has made all, and was killed before the directory had its identity."""
+    return os.path.exists(f"{path}/{NEXT_NAME}/{IDENTITY_NAME}") and not os.path.exists(f"{path}/{IDENTITY_NAME}")
+
+
+def is_made_of(path: str, node_id: int, state: StoredState) -> bool:
+    """Whether a directory in which no node has run yet is this node's, with this tree and these members.  Raises OSError."""
+    disk = RealDisk()
+    made, _ = SnapshotStore(disk, f"{path}/{SNAPSHOTS_NAME}").newest_right()
+    wanted = (node_id, state.end.last_index, state.machine.digest, state.members.encode())
+    return made is not None and (whose(disk, path)[0], made.index, made.state.digest, made.membership) == wanted
 
 
 def _write_snapshot(store: SnapshotStore, state: StoredState) -> None:

@@ -120,7 +120,8 @@ def read_backup(file: File) -> StoredState:
     try:
         return _snapshot_state(file)
     except (SnapshotDamaged, MembersError) as damage:
-        raise StateDamaged(str(damage)) from damage
+        is_backup = isinstance(damage, SnapshotDamaged) and damage.offset > 0  # its header is right
+        raise StateDamaged(f"{damage}; copy it again, or take another backup" if is_backup else str(damage)) from damage
 
 
 def write_state(state: StoredState, stream: IO[bytes]) -> None:

@@ -21,7 +21,7 @@ from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.state.members import NOWHERE, Members
 from fastzk.storage.data_directory import IDENTITY_NAME, LOCK_NAME, NEXT_NAME, IdentityError, claimed
-from fastzk.storage.new_history import SEED_BYTES, finish, write_directory
+from fastzk.storage.new_history import SEED_BYTES, finish, is_cut_short, is_made_of, write_directory
 from fastzk.storage.segments import End
 from fastzk.storage.stored_state import StoredState
 from fastzk.wire import jute
@@ -36,18 +36,18 @@ _SUPER = jute.IDS.encode([Id("super", "")])
 def found_ensemble(path: str, node_id: int, found: Found, members: Members, now_s: float) -> bool:
     """Makes an empty directory that of a node which founds an ensemble with this state.
 
-    False if it did something else instead: it ended a `restore` or an import that was cut short.  Raises IdentityError, OSError."""
+    False if it ended another's making instead, which was cut short.  Raises IdentityError, OSError."""
     with claimed(path):
         if finish(path):
-            return False
+            return is_made_of(path, node_id, first_state(found, members))
         check_empty(path)
         write_directory(path, node_id, first_state(found, members), now_s)
         return True
 
 
 def check_empty(path: str) -> None:
-    """Raises IdentityError for a directory that something is in."""
-    there = os.listdir(path) if os.path.isdir(path) else []
+    """Raises IdentityError for a directory that something is in, unless it is what the next try finishes."""
+    there = os.listdir(path) if os.path.isdir(path) and not is_cut_short(path) else []
     if IDENTITY_NAME in there:
         raise IdentityError(f"{path}: holds a node's data, of an earlier move perhaps; move it away first: `mv {path} {path}.old`")
     if used := sorted(set(there) - {LOCK_NAME, NEXT_NAME, "lost+found"}):
