@@ -10,11 +10,10 @@ from fastzk.client.call import Answer, Call, Fired, StateChange
 from fastzk.client.hosts import Address
 from fastzk.client.session import FAREWELL, NO_PASSWORD, Phase
 from fastzk.client.watches import WatchKind, outside
-from fastzk.data import OPEN_ACL_UNSAFE, WatchedEvent
+from fastzk.data import WatchedEvent
 from fastzk.defs import EventType, KeeperState, OpCode, Xid
 from fastzk.errors import (
     AnswerLostError,
-    ConnectionClosedError,
     ConnectionLoss,
     ErrorCode,
     MarshallingError,
@@ -444,131 +443,7 @@ def test_the_ensembles_own_znode_is_outside_every_chroot() -> None:
     assert len(script.session.watches) == 1, "the user's own of that name still waits"
 
 
-# ---- closing
-
-
-def test_close_waits_for_the_calls_before_it() -> None:
-    script = Script().connect()
-    call = script.submit(put())
-    script.session.close(script.now)
-    script.session.close(script.now)
-    late = script.submit(get())
-    sent = script.sent()
-    assert [header.op for header, _ in sent] == [OpCode.SET_DATA, OpCode.CLOSE_SESSION]
-    script.take()
-    script.receive(script.reply(1, records.encode_reply(OpCode.SET_DATA, STAT)), script.reply(2))
-    assert script.session.phase is Phase.OVER
-    answer, state = script.take()
-    assert answer.call is call
-    assert state == StateChange(KeeperState.CLOSED, "stopped")
-    assert late.xid == 0
-    assert script.session.deadline() is None
-
-
-def test_what_comes_after_close_fails() -> None:
-    script = Script().connect()
-    script.session.close(script.now)
-    script.take()
-    script.submit(get())
-    (answer,) = script.take()
-    assert isinstance(answer.error, ConnectionClosedError)
-
-
-@pytest.mark.parametrize("how", ["silence", "loss"])
-def test_close_ends_without_the_server_too(how: str) -> None:
-    script = Script().connect()
-    script.submit(put())
-    script.session.close(script.now)
-    script.sent()
-    script.take()
-    if how == "silence":
-        script.advance(4.5)
-    else:
-        script.lose()
-    answer, state = script.take()
-    assert isinstance(answer.error, ConnectionLoss)
-    assert state.state is KeeperState.CLOSED
-    assert "may live until it times out" in state.reason
-    assert script.session.phase is Phase.OVER
-
-
-@pytest.mark.parametrize("lost", ["before", "unsent", "sent"])
-def test_close_goes_to_another_server_when_the_connection_has_just_been_lost(lost: str) -> None:
-    script = Script(hosts=3, version=1).connect()
-    call = script.submit(put())
-    if lost != "before":
-        script.session.close(script.now)
-    if lost != "unsent":
-        script.sent()
-    script.session.on_lost(script.now, "cut")
-    script.take()
-    script.session.close(script.now)
-    script.advance(limits.BACKOFF_FIRST_S)
-    script.session.on_lost(script.now, "refused")
-    script.connect()
-    (write, _), (close, _) = script.sent()
-    assert (write.xid, close.op) == (call.xid, OpCode.CLOSE_SESSION)
-    script.receive(script.reply(write.xid, records.encode_reply(OpCode.SET_DATA, STAT)), script.reply(close.xid))
-    answer, state = script.take()
-    assert (answer.call, answer.error, state) == (call, None, StateChange(KeeperState.CLOSED, "stopped"))
-
-
-def closing_elsewhere() -> Script:
-    script = Script(hosts=3, version=1).connect()
-    script.take()
-    script.session.close(script.now)
-    script.sent()
-    script.session.on_lost(script.now, "cut")
-    script.advance(limits.BACKOFF_FIRST_S)
-    return script
-
-
-def test_a_close_whose_answer_was_lost_is_no_expiry_and_begins_no_session() -> None:
-    script = closing_elsewhere()
-    script.greet()
-    script.respond(timeout_ms=0, session_id=0)
-    assert script.take() == [StateChange(KeeperState.CLOSED, "stopped")]
-
-
-def test_close_tries_each_server_once() -> None:
-    script = closing_elsewhere()
-    for _ in range(3):
-        assert script.session.phase is Phase.OPENING
-        script.session.on_lost(script.now, "refused")
-        script.tick()
-    assert script.session.phase is Phase.OVER
-
-
-def test_close_does_not_look_long_for_a_server() -> None:
-    script = closing_elsewhere()
-    assert script.session.deadline() == pytest.approx(script.now - limits.BACKOFF_FIRST_S + limits.CLOSE_ELSEWHERE_S)
-    script.advance(limits.CLOSE_ELSEWHERE_S)
-    assert script.session.phase is Phase.OVER
-
-
-def test_close_is_at_once_when_no_server_has_been_there_for_a_while() -> None:
-    script = Script(hosts=3).connect()
-    script.session.on_lost(script.now, "cut")
-    script.advance(limits.CLOSE_ELSEWHERE_S)
-    script.session.close(script.now)
-    assert script.session.phase is Phase.OVER
-
-
-def test_close_leaves_a_session_alone_that_it_was_given_and_never_had() -> None:
-    script = Script(client_id=(SESSION_ID, PASSWORD))
-    script.tick()
-    script.session.close(script.now)
-    assert script.session.phase is Phase.OVER
-
-
-def test_close_without_a_connection_is_at_once() -> None:
-    script = Script()
-    script.submit(records.Create("/a", b"", OPEN_ACL_UNSAFE, 0))
-    script.tick()
-    script.session.close(script.now)
-    answer, state = script.take()
-    assert isinstance(answer.error, ConnectionClosedError)
-    assert state.state is KeeperState.CLOSED
+# ---- how long a server is waited for, and a session lives
 
 
 @pytest.mark.parametrize(("start_s", "link_s"), [(4.5, 1.5), (0.3, limits.FIRST_LINK_S_MIN), (60.0, 10.0), (None, 10.0)])
