@@ -4,6 +4,8 @@ and a directory is never half of one and half of the other.
 Method: directories on a real disk, judged by what a start makes of them; the power goes at every rename."""
 
 import os
+import signal
+import sys
 import tempfile
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,6 +16,7 @@ import pytest
 from fastzk._core.tree.reads import answer
 from fastzk.addresses import Address
 from fastzk.defs import OpCode
+from fastzk.node.main import main
 from fastzk.node.process.recover import main as recover_command
 from fastzk.state.founding import SoundState
 from fastzk.state.members import NOWHERE, Member, Members
@@ -227,3 +230,14 @@ def test_recover_keeps_what_stands_before_the_damage_of_a_node_that_is_alone(
     state = read_state(str(path))
     assert [there(state, name) for name in ("/app/db", "/last")] == [True, False]
     assert [(each.node_id, each.role) for each in state.members.members] == [(NODE_ID, "voter")]
+
+
+def test_a_recover_that_is_interrupted_does_not_say_that_it_is_done(
+    old: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["fastzk-node", "recover", "--data-dir", str(old), "--yes"])
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "rename", lambda *_: signal.default_int_handler(signal.SIGINT, None))
+        assert main() == 130
+    assert "run it again before the node is started" in capsys.readouterr().err
+    assert main() == 0

@@ -467,6 +467,7 @@ def _tell(options: argparse.Namespace, zoo: ZooCfg) -> None:
 
 def main() -> int:
     """Runs a node until it is told to end.  Gives the exit status."""
+    if_interrupted = 128 + signal.SIGINT  # a check is not passed then, and a recovery not done
     try:
         if sys.argv[1:2] == ["recover"]:
             from fastzk.node.process.recover import main as recover  # it is needed once in a lifetime
@@ -477,6 +478,7 @@ def main() -> int:
         if options.check:
             _tell(options, zoo)
             return 0
+        if_interrupted = 0
         config = _configuration(options, zoo)
         log.set_up(config.log_format, config.log_level)
         for remark in zoo.remarks:
@@ -492,7 +494,7 @@ def main() -> int:
         gc.freeze()  # what is imported stays: neither a worker nor the end of this process looks for garbage in it
         return supervisor.run()
     except KeyboardInterrupt:
-        return 0
+        return if_interrupted
     except (ConfigError, IdentityError) as error:
         log.say_end(error)
         return 2

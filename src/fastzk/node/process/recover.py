@@ -55,7 +55,11 @@ def _recover(path: str, *, is_sure: bool) -> int:
         return 1
     own = state.members.get(state.node_id) or Member(state.node_id, "voter", NOWHERE)
     begin_history(state, Members((replace(own, role="voter", directory=0),), version=state.members.version + 1))
-    former = write_directory(path, state.node_id, state, time.time())
+    try:
+        former = write_directory(path, state.node_id, state, time.time())
+    except KeyboardInterrupt:
+        print("\nInterrupted, and perhaps not done: run it again before the node is started.", file=sys.stderr)
+        raise
     print(f"\nNode {state.node_id} is an ensemble of its own now.  What was there is kept in {former}")
     return 0
 
