@@ -101,6 +101,44 @@ def test_a_node_that_waits_to_start_anew_ends_when_told_to(home: Path) -> None:
         node.wait(SECONDS)
 
 
+ASKING_ONCE = """
+import os, signal, sys
+from fastzk.node import main
+from fastzk.node.process.restart import VARIABLE, StartAnew
+
+number, when = int(sys.argv.pop(1)), sys.argv.pop(1)
+
+class Asking(main.Supervisor):
+    def _run_engine(self):
+        if when == "the engine asks":
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+            os.kill(os.getppid(), number)
+            signal.sigwait([signal.SIGTERM])
+        raise StartAnew("a test wants it")
+
+    def _close_listeners(self):
+        super()._close_listeners()
+        if when == "it has decided" and VARIABLE not in os.environ:
+            os.kill(os.getpid(), number)
+
+if when == "it begins again" and VARIABLE in os.environ:
+    os.kill(os.getpid(), number)
+main.Supervisor = Asking
+sys.exit(main.main())
+"""
+
+
+@pytest.mark.process
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.parametrize("when", ["the engine asks", "it has decided", "it begins again"])
+def test_a_node_ends_in_order_at_each_step_of_starting_anew(home: Path, when: str, number: signal.Signals) -> None:
+    zk, native = free_ports(2)
+    options = ["--zk", f"127.0.0.1:{zk}", "--native", f"127.0.0.1:{native}", "--data-dir", str(home / "data"), "--workers", "1"]
+    command = [sys.executable, "-c", ASKING_ONCE, str(int(number)), when, *options]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+    assert (ended.returncode, "Traceback" in ended.stderr) == (0, False), ended.stderr
+
+
 def test_the_pauses_grow_and_there_is_a_bound() -> None:
     restarts = Restarts({})
     asked = [restarts.ask(1000.0 + number) for number in range(RESTARTS_MAX + 2)]

@@ -59,7 +59,9 @@ ADMIN_NICENESS = 10
 # How long an engine may take to give the lead to another node; it gives up by itself before that.
 HANDOVER_S = 3.0
 # Of an engine.  One that still reads its files has nothing to hand over, and is ended by the signal itself.
-ENDED_AS_TOLD = (0, -signal.SIGTERM)
+ENDED_AS_TOLD = (0, -signal.SIGTERM, STATUS_RESTART)
+# They wait while a node starts itself anew: between two programs nobody handles them.
+ENDING_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 # A node that a full disk has ended looks so often for room, and starts anew when there is so much: a file of the log, and more.
 FULL_S = 1.0
@@ -98,6 +100,7 @@ class Supervisor:
     """One node's processes.  Raises ConfigError or IdentityError when it cannot begin."""
 
     def __init__(self, config: NodeConfig, resolver: Resolver = resolve) -> None:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, ENDING_SIGNALS)
         self._config = config
         self._resolver = resolver
         self._pid = os.getpid()
@@ -175,7 +178,7 @@ class Supervisor:
             self._wakeup.setblocking(False)
             self._wakeup_write.setblocking(False)
             signal.set_wakeup_fd(self._wakeup_write.fileno(), warn_on_full_buffer=False)
-            for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT):
+            for number in (signal.SIGCHLD, *ENDING_SIGNALS):
                 signal.signal(number, self._on_signal)
             selector.register(self._wakeup, selectors.EVENT_READ)
             selector.register(self._ready_fd, selectors.EVENT_READ)
@@ -208,7 +211,10 @@ class Supervisor:
             shutil.rmtree(self._run_elsewhere, ignore_errors=True)
         self._directory.close()
         if self._status == STATUS_RESTART:
-            self._restarts.execute()
+            signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
+            if not self._is_ending:
+                self._restarts.execute()
+            self._status = 0
         if self._config.audit_log:
             from fastzk.node.worker.audit_log import AuditFile, server_line
 
