@@ -117,6 +117,22 @@ def test_waiting_for_servers_costs_nothing_and_ends_when_they_are_back(disk: Pat
                 wait_for(lambda: not other.get_children(path), WAIT_S, f"what was given up at {path} to be free")  # noqa: B023
 
 
+def test_who_gives_something_back_does_not_wait_for_servers(disk: Path) -> None:
+    with Ensemble(1, disk) as nodes, Client(nodes.native_hosts, timeout=WAIT_S) as client:
+        lock, leases, party = recipes.Lock(client, "/lock"), recipes.Semaphore(client, "/leases"), recipes.Party(client, "/party")
+        lock.acquire()
+        leases.acquire()
+        party.join()
+        session_id = client.session_id
+        nodes.nodes[0].kill9()
+        wait_for(lambda: not client.connected, WAIT_S, "the loss")
+        began_s = time.monotonic()
+        assert (lock.release(), leases.release(), party.leave()) == (True, True, True)
+        assert time.monotonic() - began_s < WAIT_S / 4
+        nodes.restart(nodes.nodes[0])
+        assert (client.get_ephemerals(), client.session_id) == ([], session_id)
+
+
 def test_nobody_leads_on_whom_no_server_hears(disk: Path) -> None:
     """Those who hear each other may have elected another one."""
 

@@ -9,6 +9,7 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.client.values import is_async
+from fastzk.defs import ClientState
 from fastzk.errors import ConnectionLoss, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import when_back
 
@@ -53,7 +54,10 @@ def texts_of(client: Client, parent: str, names: Iterable[str]) -> list[str]:
 def delete_surely(client: Client, path: str) -> bool:
     """Deletes an ephemeral znode of this client; False when it had gone already, as it does with its session.
 
-    If no server can be reached it is deleted later, and nobody need wait for that."""
+    Without a connection it is deleted later, and nobody need wait for that."""
+    if client.state is ClientState.SUSPENDED:
+        delete_later(client, path)
+        return True
     try:
         return client.delete(path)
     except (NoNodeError, SessionExpiredError):
