@@ -37,3 +37,8 @@ def test_an_address_is_that_of_the_connection(authority: Authority, header: str,
 
     assert is_refused(STRANGER)
     assert not is_refused(OPERATOR)
+
+
+@pytest.mark.parametrize(("subject", "status"), [("", 401), ("CN=ann", 403)])
+def test_who_has_shown_a_certificate_is_not_told_to_say_who_she_is(authority: Authority, subject: str, status: int) -> None:
+    assert authority.refusal(Request("GET", "/commands/dump", {}, {}, STRANGER, subject)).status == status

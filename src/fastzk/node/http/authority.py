@@ -63,7 +63,7 @@ class Authority:
         who = encode_fields([IDS], [identities])
         if all(permits(acl, permission, who) for permission in Perms):
             return None
-        if said:
+        if said or request.subject:
             return Refusal(HTTPStatus.FORBIDDEN, f"Not authorized{_WHO_HAS_ALL if has_all else ''}")
         return Refusal(HTTPStatus.UNAUTHORIZED, "Auth info is missing for the command")
 
