@@ -11,7 +11,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.errors import BadVersionError, ReconfigInProcessError
-from fastzk.testing.ensemble import wait_for
+from fastzk.testing.ensemble import free_ports, wait_for
 from support.command import PROGRAM, environment, fastzk
 from support.growing import SUPER, GrowingEnsemble
 
@@ -92,3 +92,11 @@ def test_who_interrupts_a_change_is_told_that_it_goes_on(ensemble: GrowingEnsemb
         terminal.expect("the change is not taken back")
         assert "another change of members is under way" in fastzk(tmp_path, "reconfig", "-remove", "7", code=1, **me).stderr
         terminal.expect(pexpect.EOF)
+        wait_for(lambda: not is_under_way(), 60, "the change to be given up")
+
+
+def test_status_tells_of_a_member_that_has_never_run(ensemble: GrowingEnsemble, tmp_path: Path) -> None:
+    me = {"FASTZK_SERVERS": ensemble.native_hosts, "FASTZK_AUTH": f"digest:{SUPER}"}
+    assert "were asked" not in fastzk(tmp_path, "status", "--wait", "30", **me).stderr
+    fastzk(tmp_path, "reconfig", "-add", f"9=127.0.0.1:{free_ports(1)[0]}:0:observer", **me)
+    assert "as before their first start" in fastzk(tmp_path, "status", **me).stderr

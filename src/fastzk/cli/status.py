@@ -64,6 +64,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
+        _tell_unasked(connection, len(nodes))
     return 0 if is_whole else 1
 
 
@@ -89,6 +90,13 @@ COMMANDS = [status, top]
 
 class _NotToldYet(click.ClickException):
     """Members that have just begun say a moment later where their clients come in."""
+
+
+def _tell_unasked(connection: Connection, asked: int) -> None:
+    members = sum(line.startswith(b"server.") for line in connection.client.get_config()[0].splitlines())
+    if members > asked:
+        why = "name no such port for clients, as before their first start"
+        click.echo(f"fastzk: of {members} members {asked} were asked; the others {why}: `fastzk config` has all", err=True)
 
 
 def _serve(nodes: Sequence[Node]) -> bool:
