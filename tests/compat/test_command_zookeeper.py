@@ -56,6 +56,8 @@ def test_commands_answer_alike(hosts: str, tmp_path: Path) -> None:
     assert [line for line in lines if not line.startswith("20")] == ["/a", "/a/mine", "/a/mine", "two"]
     both = run(given="get -w /a\nls -w /a\nremovewatches /a -c -d\nexists /a\n")
     assert ("CHILD_WATCH_REMOVED" in both, "DATA_WATCH_REMOVED" in both) == (True, True)
+    assert "DATA_WATCH_REMOVED" in run(given="get -w /a\nremovewatches /a -c -d\nexists /a\n")
+    run(given="removewatches /a -c -d\n", code=1)
     assert run("ls", "/a") == "", "what was ephemeral has gone with its session"
     run("create", "-t", "100000", "/a/late")
     run("create", "-c", "/a/box")

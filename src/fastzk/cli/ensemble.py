@@ -124,8 +124,9 @@ def reconfig(
         raise click.BadParameter(f"{version!r} is no number in hex, as `config` has it behind version=") from None
     asked = (_servers(joining), leaving, _servers(members), from_config)
     strangers = _strangers(connection.client, leaving) if leaving else []
+    client = connection.client  # while this connects nothing has been asked for
     try:
-        data, stat = connection.client.reconfig(*asked)
+        data, stat = client.reconfig(*asked)
     except NoAuthError:
         raise click.ClickException(f"only the super user may change the members: {WHO_RULES}") from None
     except UnimplementedError:

@@ -8,6 +8,7 @@ from fastzk.cli.connection import Connection, filled, pass_connection, tell_gap
 from fastzk.cli.contexts import place_of
 from fastzk.cli.places import credential_of
 from fastzk.defs import WatcherType
+from fastzk.errors import NoWatcherError
 from fastzk.version import VERSION
 
 _MODES = {"PERSISTENT": False, "PERSISTENT_RECURSIVE": True}
@@ -81,8 +82,15 @@ def remove_watches(connection: Connection, path: str, of_children: bool, of_data
     """Takes this session's watches off PATH."""
     _check_shell(connection, "a single command has no watches but its own")
     named = [kind for kind, is_named in ((WatcherType.CHILDREN, of_children), (WatcherType.DATA, of_data)) if is_named]
-    for kind in [WatcherType.ANY] if of_all or not named else named:
-        connection.client.remove_all_watches(path, kind)
+    kinds = [WatcherType.ANY] if of_all or not named else named
+    missed = []
+    for kind in kinds:
+        try:
+            connection.client.remove_all_watches(path, kind)
+        except NoWatcherError as error:
+            missed.append(error)
+    if len(missed) == len(kinds):
+        raise missed[0]
 
 
 @click.command()
