@@ -15,6 +15,13 @@ pytestmark = pytest.mark.process
 SECONDS = 20.0
 
 
+def test_an_engine_that_shares_cores_keeps_to_one_when_it_serves(tmp_path: Path) -> None:
+    cores = sorted(os.sched_getaffinity(0))[:2]
+    with Ensemble(1, tmp_path, ["--cpus", ",".join(map(str, cores)), "--workers", "2"]) as ensemble:
+        engine = ensemble.node(1).engine_pid()
+        wait_for(lambda: os.sched_getaffinity(engine) == {cores[-1]}, 20.0, "the engine to keep to its core")
+
+
 def test_cores_that_are_taken_away_are_left(tmp_path: Path) -> None:
     allowed = sorted(os.sched_getaffinity(0))
     cores = allowed[:2]

@@ -163,7 +163,10 @@ def test_where_processes_share_cores_nodes_have_their_engines_apart(is_pinned: b
     waited = dict.fromkeys((10, 11), 0)
     monkeypatch.setattr(cores, "_waited_ns", waited.__getitem__)
     nodes = [Cores(replace(config(workers=2, is_pinned=is_pinned), node_id=number), 7) for number in (1, 2, 3)]
+    nodes[0].look({"engine": 10, "worker1": 11})
+    assert not placed, "it starts, or catches up, on whatever core is free"
     for node in nodes:
+        node.has_served = True
         node.look({"engine": 10, "worker1": 11})
     assert placed == [([4, 6], 10, 6), ([4, 6], 10, 4), ([4, 6], 10, 6)]
     waited[10] = 1 << 60

@@ -7,6 +7,7 @@ follows from its data directory, and has the kernel place its processes under a 
 Where processes share cores the engine's first thread keeps to one all the same, which follows from the node's number; all other
 threads go where there is room (one that it starts, from the next look on).  For the kernel puts who is woken beside who woke it, as
 the nodes of an ensemble on one machine do all the time: then their engines take turns on one core while another idles.
+It does so once the node serves: until then it reads its files and catches up, for which it wants whatever core is free.
 
 Rule: what may be used is asked anew at each look, since the set of a container changes while it runs."""
 
@@ -48,6 +49,7 @@ class Cores:
         self._is_pinned = config.is_pinned and is_whole
         # Which core the engine's first thread keeps to among those that all share; None: the kernel places it.
         self._place: int | None = config.node_id if is_whole else None
+        self.has_served = False
         # For how long each process, by its id, had waited for a core when it was looked at last.
         self._waited_ns: dict[int, int] = {}
         self._looked_ns = time.monotonic_ns()
@@ -73,7 +75,7 @@ class Cores:
             logger.info("%s", self)
             for name, pid in processes.items():
                 pin(self.of(name), pid)
-        if "engine" in processes and self._place is not None and len(self.of("engine")) > 1:
+        if self.has_served and "engine" in processes and self._place is not None and len(self.of("engine")) > 1:
             pin(self._cores, processes["engine"], self._cores[self._place % len(self._cores)])
 
     def __str__(self) -> str:

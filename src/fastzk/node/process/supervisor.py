@@ -525,7 +525,8 @@ class Supervisor:
     # --- what people are told
 
     def _say_serving(self, selector: selectors.BaseSelector) -> None:
-        self._look_at_cores()  # the engine has its threads
+        self._cores.has_served = True
+        self._look_at_cores()
         line = os.read(self._ready_fd, 4096).decode().strip()
         selector.unregister(self._ready_fd)
         config = self._config
