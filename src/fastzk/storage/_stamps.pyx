@@ -1,6 +1,6 @@
 """Bodies of _stamps.pxd, and the same for Python."""
 
-from cpython.bytearray cimport PyByteArray_AS_STRING
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_FromStringAndSize
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from fastzk._core.memory.layout cimport FZ_ASSERT
 from libc.stdint cimport uint64_t
@@ -58,6 +58,11 @@ def stamped(bytes records not None, uint64_t offset, uint64_t stamp):
     written = PyBytes_FromStringAndSize(NULL, <Py_ssize_t>(stamped_place(offset + part.iov_len) - stamped_place(offset)))
     stamp_parts(PyBytes_AS_STRING(written), &part, 1, offset, stamp)
     return written
+
+
+def room_for_sectors(Py_ssize_t size):
+    """A bytearray that holds anything: zeros, which a read writes over at once, would be a tenth of reading a log."""
+    return PyByteArray_FromStringAndSize(NULL, size)
 
 
 def unstamp(bytearray sectors not None, uint64_t place, uint64_t offset, uint64_t stamp, uint64_t former_stamp):

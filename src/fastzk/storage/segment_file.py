@@ -3,7 +3,7 @@ the file has left.  So both versions are read, judged and sealed alike.
 
 An offset counts the bytes of records; a place is where that is in the file, which is what people are told."""
 
-from fastzk.storage._stamps import offset_of, place_of, stamped, unstamp
+from fastzk.storage._stamps import offset_of, place_of, room_for_sectors, stamped, unstamp
 from fastzk.storage.disk import File
 
 SECTOR = 512  # a disk writes this much, aligned, wholly or not at all
@@ -38,7 +38,7 @@ class SegmentFile:
             data = self.file.read(offset, size)
             return data, offset + len(data)
         place = self._sector(offset)
-        sectors = bytearray(place_of(offset + size) - place)
+        sectors = room_for_sectors(place_of(offset + size) - place)
         del sectors[self.file.read_into(place, sectors) :]
         return sectors, unstamp(sectors, place, offset, self.stamp, self.former_stamp)
 
