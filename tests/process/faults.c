@@ -2,8 +2,9 @@
 
    LD_PRELOAD this with FASTZK_FAULT naming a file.  While that file exists it says, in one line,
        <call> <part of the path> <errno> <skip>        fdatasync /log/ 5 0
-   what is to fail: write, fdatasync, fsync, ftruncate or rename of a file whose path contains the part; errno 0 makes a
-   write short; the first `skip` such calls of each process still succeed.  After it failed once, it fails for good. */
+   what is to fail: write, sync_file_range, fdatasync, fsync, ftruncate or rename of a file whose path contains the part;
+   errno 0 makes a write short; the first `skip` such calls of each process still succeed.  After it failed once, it fails for
+   good. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -66,6 +67,7 @@ static int judge(const char *call, int fd)
     }
 
 WITH_FD(fdatasync, (int fd), (fd))
+WITH_FD(sync_file_range, (int fd, off64_t offset, off64_t size, unsigned flags), (fd, offset, size, flags))
 WITH_FD(fsync, (int fd), (fd))
 WITH_FD(ftruncate, (int fd, off_t size), (fd, size))
 WITH_FD(ftruncate64, (int fd, off64_t size), (fd, size))

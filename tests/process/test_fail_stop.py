@@ -18,12 +18,14 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.segments import scan
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
 
 pytestmark = pytest.mark.process
 SECONDS = 20
 END_S_MAX = 1.0  # from the write that meets the failure to the node's end
-EIO, ENOSPC, SHORT = 5, 28, 0
+EIO, ENOSPC, ENOSYS, SHORT = 5, 28, 38, 0
 
 LOG_FAULTS = [("fdatasync", EIO, "sync failed: EIO"), ("write", EIO, "write failed: EIO")]
 
@@ -170,6 +172,49 @@ def test_a_member_ends_and_its_peers_go_on(
     for each in ensemble.nodes:
         all_present(each, through.acknowledged + beside.acknowledged + after.acknowledged)
     assert ensemble.digest()
+
+
+# A small batch and a large one in a segment with stamps; prints how that ends.
+LARGE_BATCH = """
+import sys
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.log import LogFailed, LogWriter, SegmentLog
+from fastzk.testing.ensemble import wait_for
+from support.blocks import next_range
+writer = LogWriter(SegmentLog.open(RealDisk(), sys.argv[1]))
+writer.reuse_files()
+end = writer.queued_end.copy()
+try:
+    for body, count in ((b"small", 1), (b"large" * 20_001, 30)):
+        writer.append([next_range(end, body, count)])
+        print(wait_for(writer.take_done, 20, "the disk").last_index)
+    writer.close()
+except LogFailed as failed:
+    print(str(failed).rpartition(": ")[0].rpartition(": ")[2])
+"""
+
+
+@pytest.mark.parametrize(
+    ("fault", "told"),
+    [
+        (f"sync_file_range /log. {ENOSYS} 0", "31"),
+        (f"sync_file_range /log. {EIO} 1", "sync failed"),
+        (f"write /log. {EIO} 4", "write failed"),  # behind the header, the small batch and two pieces
+    ],
+)
+def test_a_large_batch_goes_in_pieces_and_counts_as_a_whole(tmp_path: Path, shim: Path, fault: str, told: str) -> None:
+    (tmp_path / "fault").write_text(fault)
+    environment = os.environ | {"LD_PRELOAD": str(shim), "FASTZK_FAULT": str(tmp_path / "fault")}
+    command = [sys.executable, "-c", LARGE_BATCH, str(tmp_path)]
+    ran = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
+    assert ran.stdout.splitlines() == ["1", told]
+    found = scan(RealDisk(), str(tmp_path))
+    if told == "31":
+        assert (found.end.last_index, found.cut) == (31, None)
+    else:
+        assert found.end.last_index == 1
+        assert found.cut is not None
+        assert len(next(tmp_path.glob("log.*")).read_bytes().rstrip(b"\0")) == 1 << 20, "no sector is half written"
 
 
 @pytest.mark.parametrize("code", [ENOSPC, SHORT])  # the kernel stops early where the next byte would fail

@@ -7,7 +7,7 @@ from fastzk._core.memory.layout cimport FZ_ASSERT
 from fastzk.storage._ahead cimport ahead_drop, ahead_open, ahead_size, ahead_take, ahead_write
 from fastzk.storage._free_files cimport NAME_ROOM, free_files_drop, free_files_keep, free_files_take
 from fastzk.storage._stamps cimport stamp_of, stamp_parts
-from libc.errno cimport EDQUOT, EIO, ENOMEM, ENOSPC, errno
+from libc.errno cimport EDQUOT, EINVAL, EIO, ENOMEM, ENOSPC, ENOSYS, EOPNOTSUPP, EPERM, errno
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, malloc
@@ -40,9 +40,11 @@ cdef extern from "<fcntl.h>" nogil:
         O_EXCL
         O_RDONLY
         O_RDWR
+        SYNC_FILE_RANGE_WRITE
     int c_open "open"(const char *path, int flags, ...)
     int openat(int directory, const char *path, int flags, ...)
     int fallocate(int fd, int mode, int64_t offset, int64_t size)
+    int sync_file_range(int fd, int64_t offset, int64_t size, unsigned int flags)
 
 cdef extern from "<unistd.h>" nogil:
     int c_close "close"(int fd)
@@ -68,6 +70,7 @@ cdef enum:
     ZEROS_AHEAD = 256 << 10     # for small batches
     SMALL_BATCH = 32 << 10
     ROOM_AHEAD = 4 << 20        # for others
+    PIECE = 512 << 10           # of a large batch: the disk takes one while the next is copied
     IDLE_AHEAD_MAX = 256 << 20  # for all, in idle moments: as many as bytes came since the start, but no more than this
     FREE_TO_MAKE = 4            # times what is ready then must be free on the disk,
     FREE_TO_KEEP = 2            # and so many times while it is kept
@@ -155,6 +158,7 @@ cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil:
 
 cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) noexcept nogil:
     cdef mark_t mark
+    cdef uint64_t place = tail_place(tail, tail.offset)
     cdef uint64_t after = tail_place(tail, tail.offset + MARK_SIZE + size)
     cdef int spare = 0
     if tail.is_thrifty:
@@ -181,7 +185,9 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
             spare = 1
     else:
         count = fill_page(tail, count, after)
-    if write_parts(tail, count, spare) != 0 or sync_file(tail) != 0:
+    if tail.stamp and write_pieces(tail, &place) != 0:
+        return -1
+    if write_parts(tail, place, count, spare) != 0 or sync_file(tail) != 0:
         return -1
     tail.offset += MARK_SIZE + size
     tail.written_to = max(tail.written_to, tail.file_size if spare else after)
@@ -322,9 +328,28 @@ cdef int fill_page(tail_t *tail, int count, uint64_t after) noexcept nogil:
     return count + 1
 
 
-cdef int write_parts(tail_t *tail, int count, int spare) noexcept nogil:
-    """Writes the first `count` parts at tail.offset; the last of them is left out when the disk is full and it is `spare`."""
-    cdef uint64_t place = tail_place(tail, tail.offset)
+cdef int write_pieces(tail_t *tail, uint64_t *place) noexcept nogil:
+    """Writes a long first part but for its end, which it leaves there, at `place`; and has the disk begin with each piece.
+
+    Pieces end where pages do: a sector that reached the disk half written would look like damage after a crash."""
+    cdef iovec rest = tail.parts[0]
+    cdef size_t size
+    while rest.iov_len >= 2 * PIECE:
+        size = tail.parts[0].iov_len = PIECE - place[0] % PIECE
+        if write_parts(tail, place[0], 1, 0) != 0:
+            return -1
+        # It promises nothing, and may be unknown or forbidden here.  But a failure that it tells the sync may not tell again.
+        if sync_file_range(tail.fd, <int64_t>place[0], <int64_t>size, SYNC_FILE_RANGE_WRITE) != 0:
+            if errno not in (ENOSYS, EPERM, EINVAL, EOPNOTSUPP):
+                return fail(tail, "sync", tail.segment, tail_place(tail, tail.offset), errno)
+        place[0] += size
+        rest.iov_base, rest.iov_len = <char *>rest.iov_base + size, rest.iov_len - size
+        tail.parts[0] = rest
+    return 0
+
+
+cdef int write_parts(tail_t *tail, uint64_t place, int count, int spare) noexcept nogil:
+    """Writes the first `count` parts; the last of them is left out when the disk is full and it is `spare`."""
     cdef uint64_t size
     cdef ssize_t written
     cdef int i, code
@@ -402,7 +427,7 @@ cdef int seal(tail_t *tail) noexcept nogil:
     make_mark(tail, &mark, 0)
     tail.parts[0].iov_base = &mark
     tail.parts[0].iov_len = MARK_SIZE
-    if add_stamps(tail, 1, after) < 0 or write_parts(tail, fill_page(tail, 1, after), 0) != 0:
+    if add_stamps(tail, 1, after) < 0 or write_parts(tail, tail_place(tail, tail.offset), fill_page(tail, 1, after), 0) != 0:
         return -1
     tail.offset += MARK_SIZE
     tail.file_size = max(tail.file_size, after)
@@ -487,7 +512,7 @@ cdef int write_header(tail_t *tail, uint64_t former_stamp) noexcept nogil:
     tail.parts[0].iov_len = HEADER_SIZE
     tail.offset = 0
     tail.file_size = tail.written_to = max(tail.file_size, <uint64_t>HEADER_SIZE)
-    if write_parts(tail, fill_page(tail, 1, HEADER_SIZE), 0) != 0:
+    if write_parts(tail, 0, fill_page(tail, 1, HEADER_SIZE), 0) != 0:
         return -1
     tail.offset = HEADER_SIZE
     return fail(tail, "sync", tail.segment, 0, errno) if fsync(tail.fd) != 0 else 0
