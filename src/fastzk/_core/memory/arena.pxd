@@ -149,7 +149,9 @@ cdef inline void *arena_change(arena_t *a, ref_t ref, uint64_t size) noexcept no
 
 
 cdef inline arena_header_t *arena_change_header(arena_t *a) noexcept nogil:
-    arena_barrier(a, 0, PAGE)
+    """Needs no barrier: arena_write_begin() has kept it for a snapshot, arena_undo_begin() for an undoing."""
+    if FZ_DEBUG:
+        FZ_ASSERT(a.is_writer and a.header.sequence & 1)
     return a.header
 
 

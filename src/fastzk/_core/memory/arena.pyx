@@ -6,7 +6,7 @@
                buckets of the sessions   a power of two of refs
     heap       blocks                    from heap_offset up to `used`; nothing above is looked at
 
-Rules: only what is used is ever touched, so a region may be a large sparse reservation; the header, the buckets and each
+Rules: only what is used is ever touched, so a region may be a large sparse reservation; the buckets and each
 block are written to only behind arena_barrier(), the marks, which no snapshot has, behind arena_log().
 
 Undoing goes by bytes: the barrier appends what is about to be overwritten to a log, and arena_undo_back copies it back from

@@ -16,7 +16,7 @@ from collections import namedtuple
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from fastzk._core.memory.arena cimport (
-    Arena, arena_header_t, owners_add, pin_let_go, pin_read, pin_t, prefetch)
+    Arena, arena_header_t, owners_add, peek32, pin_let_go, pin_read, pin_t, prefetch)
 from fastzk._core.tree.digest cimport digest_add, digest_of_data, digest_of_stat
 from fastzk._core.memory.layout cimport (
     GRANULE, NULL_DATA, RESULTS_MAX, acl_t, buffer_append, buffer_clear, buffer_free, buffer_room, gathered_t, large_t, piece_t,
@@ -36,7 +36,9 @@ from libc.string cimport memcpy, memset
 
 
 cdef enum:
-    PREFETCH_AHEAD = 6          # children
+    ZNODE_AHEAD = 16            # children: so far ahead a znode is asked for,
+    DATA_AHEAD = 8              # and then its data
+    LINE = 64
     EPHEMERALS_OF_RECORD = 4096
     VECTOR_BYTES_MAX = 1 << 24  # no frame brings a larger one
 
@@ -256,7 +258,6 @@ cdef class SnapshotEncoder:
         """The next child of the innermost znode that has one; when there is none the tree is done."""
         cdef frame_t *top
         cdef ref_t ref = 0
-        cdef ref_t later = 0
         while self.frames.size:
             top = <frame_t *>(self.frames.data + self.frames.size) - 1
             if top.place < top.count:
@@ -269,10 +270,7 @@ cdef class SnapshotEncoder:
             return
         if not self.read(top.children, LIST_HEAD + <uint64_t>top.place * sizeof(ref_t), &ref, sizeof(ref)):
             return
-        if top.place + PREFETCH_AHEAD < top.count:
-            self.read(top.children, LIST_HEAD + <uint64_t>(top.place + PREFETCH_AHEAD) * sizeof(ref_t), &later, sizeof(later))
-            prefetch(self.pin.base + <uint64_t>later * GRANULE)
-            prefetch(self.pin.base + <uint64_t>later * GRANULE + 64)
+        fetch_ahead(self.pin, top)
         top.place += 1
         self.znode(ref, top.names_begin)
 
@@ -499,6 +497,32 @@ cdef class SnapshotEncoder:
             self.fail(b"not as many quotas, containers and TTL znodes as are counted")
         elif found.digest_low != header.digest_low or found.digest_high != header.digest_high:
             self.fail(b"its digest is not that of its znodes")
+
+
+cdef inline const znode_t *child_ahead(const pin_t *pin, const frame_t *parent, uint32_t ahead) noexcept nogil:
+    """Where a later child stands now, which may be anything since the pin; NULL when there is none."""
+    cdef uint64_t place = <uint64_t>parent.place + ahead
+    cdef uint64_t offset = <uint64_t>parent.children * GRANULE + LIST_HEAD + place * sizeof(ref_t)
+    if place >= parent.count or offset + sizeof(ref_t) > pin.used:
+        return NULL
+    offset = <uint64_t>peek32(<const ref_t *>(pin.base + offset)) * GRANULE
+    return <const znode_t *>(pin.base + offset) if offset + ZNODE_HEAD <= pin.used else NULL
+
+
+cdef inline void fetch_three(const char *at) noexcept nogil:
+    prefetch(at)
+    prefetch(at + LINE)
+    prefetch(at + 2 * LINE)
+
+
+cdef inline void fetch_ahead(const pin_t *pin, const frame_t *parent) noexcept nogil:
+    """Asks the memory for later children and their data.  What has changed since the pin is fetched in vain."""
+    cdef const znode_t *znode = child_ahead(pin, parent, ZNODE_AHEAD)
+    if znode != NULL:
+        fetch_three(<const char *>znode)
+    znode = child_ahead(pin, parent, DATA_AHEAD)
+    if znode != NULL:
+        fetch_three(pin.base + <uint64_t>peek32(&znode.data) * GRANULE)
 
 
 cdef inline void ref_map_put_once(ref_map_t *map, ref_t ref) noexcept nogil:
