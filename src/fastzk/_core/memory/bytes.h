@@ -90,9 +90,16 @@ static inline void buffer_free(buffer_t *b) {
     memset(b, 0, sizeof *b);
 }
 
+/* The two halves of the product, one xor the other. */
 static inline uint64_t mix64(uint64_t a, uint64_t b) {
-    __uint128_t m = (__uint128_t)a * b;
-    return (uint64_t)m ^ (uint64_t)(m >> 64);
+#ifdef __x86_64__ /* short of registers, GCC passes a number of 128 bits through the stack, and each step of a hash waits for that */
+    uint64_t low, high;
+    __asm__("mulq %3" : "=a"(low), "=d"(high) : "%0"(a), "rm"(b) : "cc");
+    return low ^ high;
+#else
+    __uint128_t product = (__uint128_t)a * b;
+    return (uint64_t)product ^ (uint64_t)(product >> 64);
+#endif
 }
 
 /* A 64-bit hash of bytes under a seed, for tables and the digest.  The digest stands in snapshots, so another hash means
