@@ -218,9 +218,8 @@ class WorkerUpdates:
                 text = "node %d has no vote from node %d, which is new or has lost data, until a leader has brought that one level"
                 logger.warning(text, node_id, other)
             if not self._rejoining.is_sound:
-                logger.warning(
-                    "node %d itself does not count, since it lost something: %s", node_id, self._rejoining.soundness.reason
-                )
+                text = "node %d itself does not count until a leader has brought it level: %s"
+                logger.warning(text, node_id, self._rejoining.soundness.reason)
 
     def _begin_round(self) -> None:
         self.round += 1
