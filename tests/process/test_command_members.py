@@ -54,6 +54,7 @@ def test_members_come_from_a_file_and_leave_only_when_that_is_meant(ensemble: Gr
     assert members() == before
     assert "7 was no member" in fastzk(tmp_path, "reconfig", "-remove", "7", **me).stderr
     assert "7, 8, 9 was no member" in fastzk(tmp_path, "reconfig", "-remove", "7", "-remove", "8,9", **me).stderr
+    assert "only one" in fastzk(tmp_path, *asked, *asked[1:], code=2, **me).stderr
     assert "both say who" in fastzk(tmp_path, *asked, "-members", first, code=2, **me).stderr
     assert fastzk(tmp_path, "reconfig", "-remove", "1", "-remove", "2", code=1, **me).stderr == "fastzk: no member is a voter\n"
     fastzk(tmp_path, *asked, "--yes", **me)

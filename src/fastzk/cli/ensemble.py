@@ -84,6 +84,13 @@ def _joined(context: click.Context, parameter: click.Parameter, lists: tuple[str
     return ",".join(filter(None, lists)) or None
 
 
+def _one_file(_context: click.Context, _option: click.Parameter, files: tuple[str, ...]) -> str | None:
+    """To take the last one would make the members of the others leave."""
+    if len(files) > 1:
+        raise click.BadParameter("only one file says who the members will be")
+    return files[0] if files else None
+
+
 _list_option = partial(click.option, multiple=True, callback=_joined)
 
 
@@ -92,7 +99,12 @@ _list_option = partial(click.option, multiple=True, callback=_joined)
 @_list_option("-remove", "leaving", metavar="IDS", help="These leave.")
 @_list_option("-members", "members", metavar="SERVERS", help="All that there will be, instead of the two others.")
 @click.option(
-    "-file", "file", type=click.Path(exists=True, dir_okay=False), help="All that there will be: a line server.ID=... each."
+    "-file",
+    "file",
+    type=click.Path(exists=True, dir_okay=False),
+    multiple=True,
+    callback=_one_file,
+    help="All that there will be: a line server.ID=... each.",
 )
 @click.option("--yes", "is_sure", is_flag=True, help="With -file: who does not stand there may leave.")
 @click.option("-v", "version", type=str, help="Only if this is the version of `config`, in hex.")
