@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from fastzk._core.apply.blocks import make_entry, seal
 from fastzk._core.tree.reads import answer
 from fastzk.addresses import Address
 from fastzk.defs import OpCode
@@ -22,12 +23,21 @@ from fastzk.state.founding import SoundState
 from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.data_directory import DataDirectory, IdentityError, claimed
 from fastzk.storage.disk import RealDisk
-from fastzk.storage.new_history import EPOCHS_SKIPPED, FIRST_S, begin_history, epoch_above, finish, restore_into, write_directory
+from fastzk.storage.new_history import (
+    EPOCHS_SKIPPED,
+    FIRST_S,
+    begin_history,
+    epoch_above,
+    finish,
+    is_made_of,
+    restore_into,
+    write_directory,
+)
 from fastzk.storage.recovery import Recovered, recover
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.stored_state import StoredState, read_directory, read_state
 from fastzk.zookeeper.first_state import check_empty
-from support.stored import ENTRIES, MEMBERS, NODE_ID, make_directory
+from support.stored import ENTRIES, MEMBERS, NODE_ID, SESSION, make_directory
 
 LAST = sum(map(len, ENTRIES))
 NOW_S = FIRST_S + 30_000_000
@@ -178,6 +188,22 @@ def test_another_restore_does_not_pass_it_off_as_its_own(old: Path, tmp_path: Pa
         begin_history(state, OTHERS)
     assert not restore_into(str(path), 2 if other == "node" else 1, state, ALONE if other == "members" else OTHERS, NOW_S)
     started(path, 1, OTHERS)
+
+
+def test_a_directory_is_not_made_of_the_same_tree_with_other_sessions(old: Path, tmp_path: Path) -> None:
+    """An import keeps them."""
+
+    def with_session(timeout_ms: int) -> StoredState:
+        state = read_state(str(old))
+        end = state.end
+        entry = make_entry(OpCode.CREATE_SESSION, timeout_ms.to_bytes(4, "big") + b"q" * 16, SESSION + 1, serial=9)
+        assert state.apply(seal([entry], 1, end.last_index + 1, end.last_zxid + 1, end.last_time_ms, end.last_checksum))
+        return state
+
+    (tmp_path / "new").mkdir()
+    write_directory(str(tmp_path / "new"), NODE_ID, with_session(4000), NOW_S)
+    assert is_made_of(str(tmp_path / "new"), NODE_ID, with_session(4000))
+    assert not is_made_of(str(tmp_path / "new"), NODE_ID, with_session(5000))
 
 
 def test_a_directory_is_the_old_one_or_the_new_one_wherever_the_power_goes(tmp_path: Path) -> None:

@@ -21,6 +21,8 @@ from __future__ import annotations
 import os
 import re
 import shutil
+from contextlib import ExitStack, closing
+from itertools import zip_longest
 
 from fastzk import limits
 from fastzk._core.apply.blocks import make_entry, seal
@@ -46,6 +48,7 @@ from fastzk.storage.data_directory import (
 )
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
+from fastzk.storage.snapshot_file import read_chunks, read_header
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile
 from fastzk.storage.stored_state import StoredState
@@ -155,11 +158,22 @@ def is_cut_short(path: str) -> bool:
 
 
 def is_made_of(path: str, node_id: int, state: StoredState) -> bool:
-    """Whether a directory in which no node has run yet is this node's, with this tree and these members.  Raises OSError."""
+    """Whether a directory in which no node has run yet is this node's, with this tree, these sessions and these members.
+
+    Raises OSError."""
     disk = RealDisk()
-    made, _ = SnapshotStore(disk, f"{path}/{SNAPSHOTS_NAME}").newest_right()
-    wanted = (node_id, state.end.last_index, state.machine.digest, state.members.encode())
-    return made is not None and (whose(disk, path)[0], made.index, made.state.digest, made.membership) == wanted
+    store = SnapshotStore(disk, f"{path}/{SNAPSHOTS_NAME}")
+    made, _ = store.newest_right()
+    wanted = (node_id, state.end.last_index, state.members.encode())
+    if made is None or (whose(disk, path)[0], made.index, made.membership) != wanted:
+        return False
+    with ExitStack() as stack:
+        file = stack.enter_context(closing(disk.open(store.path(made.index))))
+        state.arena.pin()
+        stack.callback(state.arena.unpin)
+        encoder = stack.enter_context(closing(SnapshotEncoder(state.arena, limits.SNAPSHOT_CHUNK_BYTES)))
+        written = (chunk for _, chunk in read_chunks(file, read_header(file)[1]))
+        return all(one == other for one, other in zip_longest(written, iter(encoder.next_chunk, None)))
 
 
 def _write_snapshot(store: SnapshotStore, state: StoredState) -> None:
