@@ -47,6 +47,18 @@ def test_three_nodes_go_on_where_zookeeper_ended(disk: Path, tmp_path: Path) -> 
         client.close()
 
 
+def test_an_import_that_was_cut_short_is_done_by_the_same_again_and_by_no_other(tmp_path: Path) -> None:
+    unpacked("3.9.4", tmp_path)
+    target = tmp_path / "new"
+    asked = ("import-zookeeper", str(tmp_path), "--data-dir", str(target))
+    fastzk(tmp_path, *asked)
+    for more, code in (((), 0), (("--id", "2"), 1)):
+        (target / "next").mkdir()
+        (target / "identity").rename(target / "next" / "identity")
+        assert ("cut short" in fastzk(tmp_path, *asked, *more, code=code).stderr) == bool(code)
+        assert (target / "identity").exists()
+
+
 def test_what_cannot_be_done_leaves_nothing_behind(tmp_path: Path) -> None:
     unpacked("3.9.4", tmp_path)
     log, target = tmp_path / "version-2/log.24", tmp_path / "new"

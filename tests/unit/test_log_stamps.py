@@ -4,6 +4,7 @@ record, what a crash leaves is a torn tail, and every changed byte is damage.
 Method: on the simulated disk, all blocks of one size and each in a batch of its own but the last ones, so that right records of the
 former use stand exactly where the next ones are looked for.  Then every sector, every length and every byte has its turn."""
 
+from contextlib import closing
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path
@@ -22,7 +23,7 @@ from fastzk.storage.segments import SECTOR, End, examine, open_segment, pack_hea
 from fastzk.testing.ensemble import wait_for
 from fastzk.wire.blocks import range_of
 from support.appender import SimulatedAppender
-from support.blocks import random_ranges, same
+from support.blocks import next_range, random_ranges, same
 from support.disk import SimulatedDisk
 
 DIRECTORY = "data/log"
@@ -120,6 +121,22 @@ def test_the_log_thread_goes_on_in_a_page_that_the_former_use_still_has_a_part_o
         wait_for(writer.take_done, 20, "the block to be on the disk")
         found = scan(RealDisk(), str(tmp_path))
         assert (found.cut, found.end.last_index) == (None, entries.last_index)
+    writer.close()
+
+
+def test_batches_that_are_written_in_pieces_are_read_back_from_new_files_and_from_old_ones(tmp_path: Path) -> None:
+    random, log = Random(2), SegmentLog.open(RealDisk(), str(tmp_path))
+    writer = LogWriter(log, segment_bytes_max=6 << 20)
+    writer.reuse_files()
+    for _ in range(14):
+        written = next_range(writer.queued_end.copy(), random.randbytes(random.randint(90_000, 110_000)), random.randint(9, 25))
+        writer.append([written])
+        writer.remove_before(log.last_index)
+        wait_for(lambda: writer.take_done() and not writer.in_flight_count, 20, "the block to be on the disk")
+        found = scan(RealDisk(), str(tmp_path))
+        assert (found.cut, found.end) == (None, writer.queued_end)
+    with closing(open_segment(RealDisk(), log.path(log.segments[-1]))) as last:
+        assert last.former_stamp
     writer.close()
 
 
