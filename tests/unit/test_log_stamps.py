@@ -162,8 +162,10 @@ def test_a_file_cut_anywhere_leaves_exactly_the_whole_blocks_before_the_cut() ->
         assert same(made.recovered(made.content[:size]), made.up_to(size)), f"cut at {size}"
 
 
-def test_every_changed_byte_is_found_of_stamps_and_of_the_last_batch_too() -> None:
-    made = reused()
+@pytest.mark.parametrize("is_zero", [False, True])
+def test_every_changed_byte_is_found_of_stamps_and_of_the_last_batch_too(is_zero: bool) -> None:
+    """Also where a client has stored zeros, which a sector has that was never written."""
+    made = reused(1100, batches=1, last_batch=3, is_zero=True) if is_zero else reused()
     for place in range(made.ends[-1]):
         changed = bytearray(made.content)
         changed[place] ^= 1 << place % 8
@@ -171,7 +173,7 @@ def test_every_changed_byte_is_found_of_stamps_and_of_the_last_batch_too() -> No
         with pytest.raises(LogDamaged) as found:
             SegmentLog.open(made.disk, DIRECTORY)
         assert found.value.file == made.path
-        assert place - 1100 < found.value.offset <= place
+        assert place - 1400 < found.value.offset <= place
         assert made.disk.content(made.path) == changed, "nothing may be changed"
 
 

@@ -1,5 +1,5 @@
 """A segment's file as its records see it: without the stamps of version 2 (_stamps.pxd), and with zeros for what a former use of
-the file has left.  So both versions are read, judged and sealed alike.
+the file has left.  So both versions are read and sealed alike.
 
 An offset counts the bytes of records; a place is where that is in the file, which is what people are told."""
 
@@ -7,6 +7,7 @@ from fastzk.storage._stamps import offset_of, place_of, room_for_sectors, stampe
 from fastzk.storage.disk import File
 
 SECTOR = 512  # a disk writes this much, aligned, wholly or not at all
+STAMP_BYTES = 8
 
 
 class SegmentFile:
@@ -25,6 +26,13 @@ class SegmentFile:
         """The first offset behind the sector that holds this one."""
         end = self._sector(offset) + SECTOR
         return offset_of(end) if self.stamp else end
+
+    def may_be_unwritten(self, offset: int) -> bool:
+        """Whether this use of the file may never have written the sector that holds an offset; without stamps any may be."""
+        if not self.stamp:
+            return True
+        place = self._sector(offset)
+        return place > 0 and int.from_bytes(self.file.read(place, STAMP_BYTES), "little") in (0, self.former_stamp)
 
     def size(self) -> int:
         return offset_of(self.file.size()) if self.stamp else self.file.size()

@@ -401,7 +401,7 @@ class _SegmentScan:
         reason = "no right mark" if is_batch_whole else f"the batch goes on to {place(self.batch_end)}"
         if self.size < record_end:
             reason += f", the file ends at {place(self.size)}"
-        elif not self._has_zero_part(offset, record_end):
+        elif not self._has_missing_part(offset, record_end, is_mark=is_batch_whole):
             raise self.damaged(offset, "no right record, though every sector of it was written")
         elif not is_batch_whole and not self._is_zero(record_end, self.size):
             raise self.damaged(record_end, "there is something behind the last batch")
@@ -415,11 +415,13 @@ class _SegmentScan:
             start += size
         return True
 
-    def _has_zero_part(self, start: int, stop: int) -> bool:
-        """Whether what some sector has between start and stop is all zeros."""
+    def _has_missing_part(self, start: int, stop: int, *, is_mark: bool) -> bool:
+        """Whether what some sector has between start and stop is all zeros, and may never have been written.
+
+        A mark may begin in a sector that the batch before has stamped; behind a right one, zeros under a stamp are a client's."""
         while start < stop:
             following = min(stop, self.file.sector_end(start))
-            if not any(self.peek(start, following - start)):
+            if not any(self.peek(start, following - start)) and (is_mark or self.file.may_be_unwritten(start)):
                 return True
             start = following
         return False
