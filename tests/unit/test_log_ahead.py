@@ -156,3 +156,14 @@ def test_a_disk_that_fills_up_gets_back_what_was_ahead(tmp_path: Path) -> None:
         check=False,
     )
     assert child.stdout == "went on\n", child.stderr
+
+
+def test_a_disk_that_is_short_of_room_gets_them_back(tmp_path: Path) -> None:
+    """The next snapshot may need it, though the log has enough."""
+    before = unnamed()
+    writer = LogWriter(SegmentLog.open(RealDisk(), str(tmp_path)), segment_bytes_max=SEGMENT)
+    append(writer, Random(1), End(), 6 * SEGMENT)
+    wait_for(lambda: unnamed() - before == 4, SECONDS, "four files")
+    writer.save_room(True)
+    wait_for(lambda: unnamed() == before, SECONDS, "the files to be given back")
+    writer.close()

@@ -507,7 +507,7 @@ cdef class Appender:
         self.t.tail.may_reuse = 1
 
     def save_room(self, bint is_thrifty):
-        """Whether the disk is short of room, so that it gets back the files that are free."""
+        """Whether the disk is short of room, so that it gets back the files that are free, or hold zeros."""
         self.t.tail.is_thrifty = is_thrifty
 
     def hurry(self):

@@ -62,7 +62,7 @@ ctypedef struct tail_t:
     uint64_t kept_free          # another thread's wish: bytes of the disk that blocks leave to something else, and wait
     int is_hasty                # another thread's wish: a full disk is a failure, as any other
     int may_reuse               # another thread's wish: new segments are of version 2, and old ones of that are written over
-    int is_thrifty              # another thread's wish: the disk is short of room, and no file is kept for that
+    int is_thrifty              # another thread's wish: the disk is short of room, and no file is kept for the next segments
 
 
 cdef inline uint64_t tail_place(const tail_t *tail, uint64_t offset) noexcept nogil:

@@ -162,7 +162,7 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
     cdef uint64_t after = tail_place(tail, tail.offset + MARK_SIZE + size)
     cdef int spare = 0
     if tail.is_thrifty:
-        free_files_drop(&tail.free_files)
+        give_back(tail)
     while tail.kept_free and not tail.is_hasty and free_bytes(tail) < tail.kept_free + size:
         usleep(KEPT_WAIT_US)
     make_mark(tail, &mark, size)
@@ -202,7 +202,8 @@ cdef int tail_tend(tail_t *tail) noexcept nogil:
     cdef uint64_t ready = ahead_size(&tail.ahead) + tail.written_to - tail_place(tail, tail.offset)
     cdef uint64_t wanted = min(tail.appended, <uint64_t>IDLE_AHEAD_MAX) if tail.segment_bytes_max >= ZEROS_AHEAD else 0
     if tail.is_thrifty:
-        free_files_drop(&tail.free_files)
+        give_back(tail)
+        return 0
     if free_now < FREE_TO_KEEP * ahead_size(&tail.ahead):
         ahead_drop(&tail.ahead)
         return 0
@@ -241,11 +242,16 @@ cdef int tail_go_on(tail_t *tail, uint64_t segment, uint64_t offset, const end_t
 
 
 cdef int tail_close(tail_t *tail) noexcept nogil:
-    ahead_drop(&tail.ahead)
-    free_files_drop(&tail.free_files)
+    give_back(tail)
     if tail.fd < 0:
         return 0
     return -1 if seal(tail) != 0 else end_file(tail)
+
+
+cdef void give_back(tail_t *tail) noexcept nogil:
+    """The files that were kept for the next segments."""
+    ahead_drop(&tail.ahead)
+    free_files_drop(&tail.free_files)
 
 
 cdef int fail(tail_t *tail, const char *what, uint64_t segment, uint64_t offset, int code) noexcept nogil:

@@ -371,7 +371,7 @@ class LogWriter:
         self._appender.reuse_files()
 
     def save_room(self, is_thrifty: bool) -> None:
-        """Whether the disk is short of room: then no file is kept to be written over."""
+        """Whether the disk is short of room: then no file is kept to be written over, nor made ready."""
         self._appender.save_room(is_thrifty)
 
     @property
