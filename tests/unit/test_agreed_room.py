@@ -82,6 +82,15 @@ def test_the_tree_is_closed_while_a_majority_has_no_room_on_its_disks() -> None:
         assert leader.agreed() == (0, is_closed), full
 
 
+def test_what_is_proposed_again_is_said_once(caplog: pytest.LogCaptureFixture) -> None:
+    leader = Leader(0)
+    for _ in range(3):
+        leader.now_ms += 1000
+        leader.hear(2, 0, is_full=True)
+        assert leader.room.due(leader.now_ms, THREE)
+    assert caplog.text.count("nothing may grow") == 1
+
+
 def test_a_full_disk_counts_more_when_another_voter_is_away() -> None:
     leader = Leader(0)
     leader.hear(2, 0, is_full=True)

@@ -58,6 +58,12 @@ class DiskRoom:
     is_news: bool  # the disk is full now, or has room again: the others are to know at once
 
 
+def snapshot_bytes(arena: Arena) -> int:
+    """How many a snapshot would have now, about; the parts of large writes under way are in it."""
+    counts = arena.counters()
+    return counts["data_bytes"] + counts["gathered_bytes"] + counts["znode_count"] * SNAPSHOT_BYTES_OF_ZNODE
+
+
 class AgreedRoom:
     """One node's word on it, and a leader's proposals."""
 
@@ -81,7 +87,7 @@ class AgreedRoom:
         self._own = _Node(tree_bytes, is_full=False, heard_ms=0)
         self._others: dict[int, _Node] = {}
         self._is_waiting = False  # the log, for room
-        self._snapshot_bytes = self._next_snapshot()  # when the disk was looked at last
+        self._snapshot_bytes = snapshot_bytes(arena)  # when the disk was looked at last
         self._proposed, self._proposed_ms = (0, False), -ASK_MS
 
     @property
@@ -94,13 +100,13 @@ class AgreedRoom:
         """What holds here: bytes, 0 where the log does not say; and whether nothing may grow."""
         return self._arena.agreed_room
 
-    def look(self, written: int = 0) -> DiskRoom:
-        """Sees how full the disk is; written: bytes of the snapshot under way.
+    def look(self, needed: int | None = None) -> DiskRoom:
+        """Sees how full the disk is; needed: bytes that are to stay free for the snapshot under way.
 
         There must be room for two: the next one is whole before the last one goes, and the log behind it; and for what comes until
         all have agreed that nothing may grow."""
         free, size = self._disk.room(self._writer.log.directory)
-        snapshot = self._next_snapshot()
+        snapshot = snapshot_bytes(self._arena)
         growth, self._snapshot_bytes = max(snapshot - self._snapshot_bytes, 0), snapshot
         spare = min(size // DISK_RESERVE_PARTS, DISK_RESERVE_BYTES_MAX)
         reserve = 2 * (snapshot + LOOKS_AHEAD * growth) + spare
@@ -115,14 +121,9 @@ class AgreedRoom:
         elif was_full and not is_full:
             logger.info("the disk has room again: %s", _of_what(room, reserve))
         self._own.is_full, self._is_waiting = is_full, self._writer.lacks_room
-        left = free - max(snapshot - written, 0)
+        left = free - (snapshot if needed is None else needed)
         log_bytes = min(spare // 4, THRIFTY_LOG_BYTES) if left < 2 * spare else 0
         return DiskRoom(log_bytes, snapshot, is_urgent=left < spare // 2, is_news=is_full != was_full)
-
-    def _next_snapshot(self) -> int:
-        """How many bytes it would have now, about."""
-        counts = self._arena.counters()
-        return counts["data_bytes"] + counts["znode_count"] * SNAPSHOT_BYTES_OF_ZNODE
 
     def facts(self) -> dict[int, int]:
         """What the others are told."""
@@ -152,10 +153,11 @@ class AgreedRoom:
         wanted = tree_bytes, is_closed
         if wanted == (before, was_closed) or (wanted == self._proposed and now_ms - self._proposed_ms < ASK_MS):
             return []
+        is_news = wanted != self._proposed  # a log that waits for room is asked again and again
         self._proposed, self._proposed_ms = wanted, now_ms
-        if tree_bytes != before:
+        if is_news and tree_bytes != before:
             logger.info("the tree may count %d MiB from now on: the least that a member has memory for", tree_bytes >> 20)
-        if is_closed != was_closed:
+        if is_news and is_closed != was_closed:
             full = ", ".join(str(each) for each in sorted(heard) if heard[each].is_full)
             logger.warning("nothing may grow: the disks of nodes %s are nearly full", full) if is_closed else logger.info(
                 "the tree may grow again: there is room on the disks"

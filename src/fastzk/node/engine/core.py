@@ -244,7 +244,7 @@ class NodeCore:
         """What is in no hurry.  Raises LogFailed if the log thread has failed at what it does while nobody writes."""
         self.writer.raise_failure()
         self._log_format.tend(self.machine.rules)
-        if self.snapshots.save_room(self.agreed_room.look(self.snapshots.written())):
+        if self.snapshots.save_room(self.agreed_room.look(self.snapshots.needed())):
             self._nodes.send_all(self._present())
         self._trees.compare(self.peer.membership.voters, self._now_ms)
         if self.snapshots.tend(self._sharing.fetched()):

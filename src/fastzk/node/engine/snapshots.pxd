@@ -26,7 +26,9 @@ cdef class Snapshots:
     cdef long long _newest_index
     cdef long long _thrifty_bytes
     cdef bint _is_urgent
-    cdef long long _room
+    cdef long long _begun_bytes
+    cdef long long _most_bytes
+    cdef bint _has_shrunk
     cdef bint _has_failed
     cdef object _files
     cdef object _removed

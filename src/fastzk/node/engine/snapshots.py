@@ -1,6 +1,7 @@
 """Snapshots of a node: when one is taken, and which are kept.
 
-    due       after so many entries, bytes or blocks of log since the last one; the same everywhere, since the log is
+    due       after so many entries, bytes or blocks of log since the last one; the same everywhere, since the log is.
+              Where the disk is short of room after less, and after deletes
     taken     from the arena as it is at the end of a block, by a thread (or a simulation) that does the job step by step
     kept      the last few, what somebody fetches (sharing.py), and the log behind the oldest of them; the rest is removed
 
@@ -22,7 +23,7 @@ from fastzk._core.apply.blocks import check
 from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.snapshot.write import SnapshotEncoder
-from fastzk.node.engine.agreed_room import DiskRoom
+from fastzk.node.engine.agreed_room import DiskRoom, snapshot_bytes
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.raft.messages import Range
 from fastzk.state.members import Members
@@ -85,7 +86,10 @@ class Snapshots:
         # There is just room for the next one: it is due now, and the log is not to take that, or what stands behind the last one
         # never goes.
         self._is_urgent = False
-        self._room = 0  # that it needs
+        # Bytes of the one that was begun last, as the tree was then; and the most that one would have had since.
+        self._begun_bytes = self._most_bytes = snapshot_bytes(arena)
+        # The disk is short of room, and deletes have made some, which only the next one gives back.
+        self._has_shrunk = False
         self._has_failed = False  # the last one, so that the next is not tried at once
         # The log behind the oldest snapshot kept is still to be removed.
         self._is_purge_due = True
@@ -101,7 +105,7 @@ class Snapshots:
         self._bytes += len(batch.payload)
         self._blocks += 1
         pace = self._pace
-        is_wanted = self._is_urgent and not self._has_failed
+        is_wanted = self._has_shrunk or (self._is_urgent and not self._has_failed)
         if is_wanted or (self._thrifty_bytes and self._bytes >= self._thrifty_bytes):
             self._entries = pace.entries
         if self._entries < pace.entries and self._bytes < pace.log_bytes and self._blocks < pace.blocks:
@@ -109,27 +113,35 @@ class Snapshots:
         self._entries = self._bytes = self._blocks = 0
         return self._run is None
 
-    def written(self) -> int:
-        """Bytes of the one under way."""
-        return self._job.size if self._job is not None else 0
+    def needed(self) -> int | None:
+        """Bytes that the log must leave free while one is under way: for its rest, and for what the tree has grown by meanwhile.
+
+        What goes when it is whole makes room for a next one of its size, and no more; and the tree grows on until that begins."""
+        if self._job is None:
+            return None
+        return max(self._begun_bytes - self._job.size, 0) + 2 * max(snapshot_bytes(self._arena) - self._begun_bytes, 0)
 
     def save_room(self, room: DiskRoom) -> bool:
         """How the disk is; gives whether that is news."""
         if room.log_bytes and not self._thrifty_bytes:
             self._is_purge_due = True
-        self._thrifty_bytes, self._room, self._is_urgent = room.log_bytes, room.snapshot_bytes, room.is_urgent
+        self._thrifty_bytes, self._is_urgent = room.log_bytes, room.is_urgent
+        self._most_bytes = max(self._most_bytes, room.snapshot_bytes)
+        self._has_shrunk = 0 < room.log_bytes <= self._most_bytes - room.snapshot_bytes
         self._writer.save_room(bool(room.log_bytes))
         self._keep_free()
         return room.is_news
 
     def _keep_free(self) -> None:
         """The snapshot that is being written gets the room that it needs."""
-        is_wanted = self._run is not None and self._is_urgent
-        self._writer.keep_free(max(self._room - self.written(), 0) + FILE_BYTES if is_wanted else 0)
+        needed = self.needed() if self._is_urgent else None
+        self._writer.keep_free(0 if needed is None else needed + FILE_BYTES)
 
     def begin(self, batch: Range, history: int, members: Members) -> None:
         """Begins one as of the end of the batch that was applied last; `members` are those in force there."""
         self._arena.pin()
+        self._begun_bytes = self._most_bytes = snapshot_bytes(self._arena)
+        self._has_shrunk = False
         encoder = SnapshotEncoder(self._arena, limits.SNAPSHOT_CHUNK_BYTES)
         chain = self._machine.digest_chain.to_bytes(CHAIN_BYTES, "little")
         end = End.after(check(batch.payload))
