@@ -6,13 +6,14 @@ is told by hand what has come when its snapshot is taken."""
 
 import struct
 from itertools import pairwise
+from typing import Any
 
 import pytest
 from test_full_arena import Log
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk._core.tree.reads import answer
-from fastzk.defs import OpCode, Xid
+from fastzk.defs import CreateMode, OpCode, Xid
 from fastzk.errors import ErrorCode
 from fastzk.wire.frames import split_message
 from fastzk.wire.records import ConnectRequest, ConnectResponse, decode_reply_header
@@ -23,7 +24,7 @@ PATHS = (b"/", b"/a", b"/b")
 ENTRY, PART = 416, 25
 OPEN = 3
 TCP, NATIVE = 0, 1
-ASKS_FOR_SIZE = 8  # of protocolVersion
+REMEMBERS, ASKS_FOR_SIZE = 1, 8  # of protocolVersion
 
 
 @pytest.fixture
@@ -86,6 +87,52 @@ def test_a_client_that_leaves_in_the_middle_leaves_nothing(node: Node) -> None:
         move(node)
         heard(again)
     assert data_of(node, b"/a") == b"x" * 300
+
+
+def close_tree(node: Node, is_closed: bool = True) -> None:
+    node.propose(make_entry(OpCode.ROOM, bytes(8) + int(is_closed).to_bytes(8, "little")))
+    move(node)
+
+
+def errors_of(node: Node, client: Any, *requests: tuple[int, bytes], first_xid: int = 50) -> list[int]:
+    """What these are answered, in their order."""
+    client.send(b"".join(framed(struct.pack(">ii", xid, op) + body) for xid, (op, body) in enumerate(requests, first_xid)))
+    for _ in range(40):
+        move(node)
+    output = client.server.output(client.slot)
+    replies = [decode_reply_header(each) for each in split_message(output, 1000)][-len(requests) :]
+    assert [each.xid for each in replies] == list(range(first_xid, first_xid + len(requests)))
+    return [each.err for each in replies]
+
+
+def test_while_disks_are_full_what_would_grow_is_refused_in_its_turn_and_takes_no_log(node: Node) -> None:
+    client = connected(node)
+    assert errors_of(node, client, (OpCode.CREATE, make_create(b"/a", bytes(600)))) == [0]
+    close_tree(node)
+    before = node.machine_arena.applied_index
+    small, more = (OpCode.SET_DATA, make_set(b"/", b"")), (OpCode.SET_DATA, make_set(b"/a", bytes(601)))
+    refused = errors_of(node, client, small, more, (OpCode.CREATE, make_create(b"/b", bytes(600))), first_xid=60)
+    assert refused == [0, ErrorCode.SYSTEM_ERROR, ErrorCode.SYSTEM_ERROR]
+    assert node.machine_arena.applied_index == before + 1
+    assert errors_of(node, client, (OpCode.SET_DATA, make_set(b"/a", b"x" * 600)), first_xid=70) == [0]
+    assert errors_of(node, client, (OpCode.CREATE, make_create(b"/a", bytes(600))), first_xid=75) == [ErrorCode.NODE_EXISTS]
+    close_tree(node, False)
+    assert errors_of(node, client, more, first_xid=80) == [0]
+
+
+def test_one_that_was_done_before_the_disks_were_full_is_not_refused_when_it_is_asked_again(node: Node) -> None:
+    create, session_id, password = (OpCode.CREATE, make_create(b"/a", bytes(600), CreateMode.PERSISTENT_SEQUENTIAL)), 0, bytes(16)
+    for _ in range(2):
+        client = opened(node, wire=NATIVE)
+        client.send(framed(ConnectRequest(0, 10_000, session_id, password, protocol_version=REMEMBERS).encode()))
+        move(node)
+        said = client.server.output(client.slot)
+        client.server.output_sent(client.slot, len(said))
+        response = ConnectResponse.decode(split_message(said, 1000)[0])
+        session_id, password = response.session_id, response.password
+        assert errors_of(node, client, create) == [0]
+        close_tree(node)
+    assert errors_of(node, client, create, first_xid=51) == [ErrorCode.SYSTEM_ERROR]
 
 
 @pytest.mark.parametrize(("is_agreed", "op"), [(False, OpCode.SET_DATA), (True, OpCode.GET_DATA)])
