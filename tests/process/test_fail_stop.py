@@ -20,7 +20,8 @@ from kazoo.handlers.threading import KazooTimeoutError
 
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.segments import scan
-from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, monitored, wait_for
+from support.command import fastzk
 
 pytestmark = pytest.mark.process
 SECONDS = 20
@@ -219,7 +220,7 @@ def test_a_large_batch_goes_in_pieces_and_counts_as_a_whole(tmp_path: Path, shim
 
 @pytest.mark.parametrize("code", [ENOSPC, SHORT])  # the kernel stops early where the next byte would fail
 def test_nodes_whose_disks_are_full_answer_reads_and_go_on_when_there_is_room(
-    three: tuple[Ensemble, list[Faults]], code: int
+    three: tuple[Ensemble, list[Faults]], code: int, tmp_path: Path
 ) -> None:
     ensemble, faults = three
     node = ensemble.followers()[0]
@@ -233,6 +234,9 @@ def test_nodes_whose_disks_are_full_answer_reads_and_go_on_when_there_is_room(
         late.get(timeout=3)
     assert all(reader.client.exists(path) for path in writer.acknowledged)
     wait_for(lambda: all("the disk is full" in each.log_tail() for each in ensemble.nodes), SECONDS, "a word of it in each log")
+    asked = ("status", *(each.zk_host for each in ensemble.nodes))
+    wait_for(lambda: monitored(node.zk).get("zk_disk_full") == "1", SECONDS, "its counter to tell of it")
+    assert "The disk is full at" in fastzk(tmp_path, *asked, code=1).stdout
     for fault in faults:
         fault.end()
     assert late.get(timeout=SECONDS) == "/late"

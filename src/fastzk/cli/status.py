@@ -6,11 +6,12 @@ node             role      zxid         behind  connections  latency ms  znodes
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
-How far an upgrade is they have from `mntr`."""
+How far an upgrade is, and whether disks are full, they have from `mntr`."""
 
+import re
 import socket
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
@@ -49,6 +50,8 @@ class Node(NamedTuple):
     fault: str = ""
     is_rejoining: bool = False  # it serves, and does not count for a majority yet
     upgrade: str = ""  # empty: it does not tell, or not know yet
+    is_disk_full: bool = False  # its log waits for room
+    is_tree_closed: bool = False  # nothing may grow, since disks are nearly full
 
 
 @click.command()
@@ -58,7 +61,7 @@ class Node(NamedTuple):
 def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) -> int:
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
-    Gives 1 when one does not serve, or is rejoining: it has lost data, and does not count for a majority yet."""
+    Gives 1 when one does not serve, has a full disk, or is rejoining: it has lost data, and does not count for a majority yet."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -99,8 +102,17 @@ def _tell_unasked(connection: Connection, asked: int) -> None:
         click.echo(f"fastzk: of {members} members {asked} were asked; the others {why}: `fastzk config` has all", err=True)
 
 
+def unknown_voters(config: str) -> list[Node]:
+    """Those of which /zookeeper/config names no port cannot be asked, and must not be counted on.
+
+    A leader of a former version takes the ports of one that is down out of it."""
+    unnamed = re.findall(r"^server\.(\d+)=\S+:participant$", config, re.MULTILINE)
+    fault = "names no port for clients that others reach: is it down?  If not, ask all by `fastzk status HOST:PORT...`"
+    return [Node(f"node {each}", fault=fault) for each in unnamed if not re.search(rf"^#\w+\.{each}=", config, re.MULTILINE)]
+
+
 def _serve(nodes: Sequence[Node]) -> bool:
-    return all(node.role in SERVING and not node.is_rejoining for node in nodes)
+    return all(node.role in SERVING and not node.is_rejoining and not node.is_disk_full for node in nodes)
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
@@ -111,6 +123,8 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
         try:
             asked = _asked(connection, addresses, is_told=is_told)
             nodes = _look(connection, asked)
+            if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
+                nodes += unknown_voters(connection.client.get_config()[0].decode())
             # Members that have just begun do not say yet that there are others.
             if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes
@@ -197,20 +211,25 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
             example = f"fastzk status {address.host}:PORT"
             return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
         node = _parsed(text, answer.decode(errors="replace"))
-        return node._replace(upgrade=_upgrade_of(tls, address)) if node.role and b"-fastzk-" in answer else node
+        return _with_counters(node, tls, address) if node.role and b"-fastzk-" in answer else node
     except OSError as error:
         if tls is not None and tls.is_refused(error):
             return Node(text, fault=tls.explain(error))
         return Node(text, fault=f"does not answer: {error.strerror or error}")
 
 
-def _upgrade_of(tls: "Tls | None", address: Address) -> str:
+def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
     try:
         lines = _answer(tls, address, b"mntr").decode(errors="replace").splitlines()
     except OSError:
-        return ""  # it has gone since it said how it is
+        return node  # it has gone since it said how it is
     said = dict(line.split("\t", 1) for line in lines if "\t" in line)
+    is_full, is_closed = said.get("zk_disk_full") == "1", said.get("zk_tree_closed") == "1"
+    return node._replace(upgrade=_upgrade_of(said), is_disk_full=is_full, is_tree_closed=is_closed)
+
+
+def _upgrade_of(said: Mapping[str, str]) -> str:
     if "zk_upgrade_open" not in said:
         return FORMER if said else ""
     if said["zk_upgrade_open"] == "1":
@@ -264,6 +283,10 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
         connections = "-" if node.connections is None else node.connections
         row = f"{node.zxid:<#{zxid_width}x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
         click.echo(f"{node.node:{width}}  {role}  {row}")
+    if full := [node.node for node in nodes if node.is_disk_full]:
+        click.echo(f"\nThe disk is full at {', '.join(full)}: no write is stored there until it has room.")
+    elif any(node.is_tree_closed for node in nodes):
+        click.echo("\nDisks are nearly full: what makes the tree larger is refused, until there is room or something is deleted.")
     if _is_upgrade_open(nodes):
         click.echo("\nAn upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
         if former := [node.node for node in nodes if node.upgrade == FORMER]:
