@@ -104,7 +104,8 @@ def over_tcp(hosts: list[Address]) -> Measure:
         while not result.operations and workload.duration_s < SECONDS:
             workload = replace(workload, duration_s=4 * workload.duration_s)
             result = run_load(in_order, workload)
-        return Outcome.of(result, f"{load.op} at {in_order}")
+        outcome = Outcome.of(result, f"{load.op} at {in_order}")
+        return Outcome(outcome.per_second) if 0 < get_percent < 100 else outcome  # a very short turn may have had reads only
 
     return measure
 
