@@ -173,7 +173,7 @@ def test_every_changed_byte_is_found_of_stamps_and_of_the_last_batch_too(is_zero
         with pytest.raises(LogDamaged) as found:
             SegmentLog.open(made.disk, DIRECTORY)
         assert found.value.file == made.path
-        assert place - 1400 < found.value.offset <= place
+        assert place - (1400 if is_zero else 1100) < found.value.offset <= place, "within a block of it"
         assert made.disk.content(made.path) == changed, "nothing may be changed"
 
 
