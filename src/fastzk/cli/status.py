@@ -129,7 +129,7 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
             if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes
             was_alone = not asked
-        except _NotToldYet:
+        except (_NotToldYet, ClientTimeoutError, ConnectionLoss):  # the server in use may be the one that is restarted
             if is_last:
                 raise
         is_told = True
