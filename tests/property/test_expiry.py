@@ -1,11 +1,12 @@
 """Goal: a session expires in (timeout, timeout + bucket] after it was last heard of, and never otherwise; lost news lengthens that
-once.
+a few times.
 
 Method: random histories of put, touch, remove, loss and time against a twin that keeps a few numbers per session."""
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from fastzk.limits import SESSION_SPARED_MAX
 from fastzk.state.expiry import ExpiryTable
 
 BUCKET_MS = 500
@@ -28,7 +29,7 @@ def test_sessions_expire_in_time_and_never_early(steps: list[tuple[str, int, int
     table = ExpiryTable(BUCKET_MS)
     table.begin([], now_ms)
     heard: dict[int, tuple[int, int]] = {}  # session -> (last heard, timeout)
-    lost: dict[int, list[int]] = {}  # session -> when news was lost since then; that counts only once
+    lost: dict[int, list[int]] = {}  # session -> when news was lost since then
     zxid = 0
     for action, session_id, number in steps:
         if action == "put":
@@ -55,13 +56,27 @@ def test_sessions_expire_in_time_and_never_early(steps: list[tuple[str, int, int
                 for expired, _ in table.due(now_ms):
                     last_ms, timeout_ms = heard[expired]
                     moments = lost.pop(expired, [])
-                    sure_ms = max([last_ms, *(each for each in moments if each <= last_ms + timeout_ms)])
+                    sure_ms = last_ms
+                    for _ in range(SESSION_SPARED_MAX):
+                        sure_ms = max([sure_ms, *(each for each in moments if each <= sure_ms + timeout_ms)])
                     assert timeout_ms < now_ms - sure_ms
                     heard[expired] = (now_ms, timeout_ms)
                 for session, (last_ms, timeout_ms) in heard.items():
-                    times = 2 if lost.get(session) else 1
+                    times = 1 + min(len(lost.get(session, [])), SESSION_SPARED_MAX)
                     assert now_ms - last_ms <= times * (timeout_ms + BUCKET_MS + 100), "an expiry was missed"
         assert len(table) == len(heard)
+
+
+def test_a_session_outlives_a_second_loss_of_news_but_not_losses_without_end() -> None:
+    table = ExpiryTable(BUCKET_MS)
+    table.begin([(1, 10, 4000)], 0)
+    for now_ms in range(100, 60_000, 100):
+        if now_ms % 3000 == 0:
+            table.lose(now_ms)
+        if table.due(now_ms):
+            break
+    # Spared at 4.5, 7.5 and 10.5 s, the last time for the loss at 9 s.
+    assert now_ms == 13_500
 
 
 def test_begin_starts_every_timer_anew() -> None:

@@ -3,7 +3,7 @@
 Rule: only the leader expires, and only after its own epoch's first entry is applied, with every timer begun anew: a new
 leader cannot know when the sessions were last heard of (ZooKeeper does the same).
 Rule: when news of who was heard may have been lost, since a process or a link has ended, every session counts as heard of at that
-moment; once, until it is heard of again, so that a process that ends again and again keeps no dead session alive.
+moment; SESSION_SPARED_MAX times, until it is heard of again: a process that ends again and again keeps no dead session alive.
 Rule: time is the caller's monotonic milliseconds.  Sessions wait in buckets of `bucket_ms`: a touch moves one dict entry, and
 a session expires in (timeout, timeout + grace_ms + bucket_ms] after it was last heard of, never earlier."""
 
@@ -12,13 +12,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from fastzk.limits import SESSION_SPARED_MAX
+
 
 @dataclass(slots=True)
 class _Lease:
     attach_zxid: int
     timeout_ms: int
     bucket: int
-    is_spared: bool = False  # it has had the benefit of lost news since it was heard of
+    spared: int = 0  # how often it has had the benefit of lost news since it was heard of
 
 
 class ExpiryTable:
@@ -65,7 +67,7 @@ class ExpiryTable:
             lease = self._session_clock.get(session_id)
             if lease is None:
                 continue
-            lease.is_spared = False
+            lease.spared = 0
             bucket = self._bucket_after(now_ms + lease.timeout_ms + self._grace_ms)
             if bucket > lease.bucket:
                 self._leave_bucket(session_id, lease)
@@ -87,10 +89,12 @@ class ExpiryTable:
                 lease = self._session_clock[session_id]
                 assert lease.bucket == self._next_bucket, f"session {session_id:#x}: {lease.bucket} in {self._next_bucket}"
                 lease.bucket = self._bucket_after(self._lost_ms + lease.timeout_ms + self._grace_ms)
-                if lease.is_spared or lease.bucket <= self._next_bucket:
+                if lease.spared < SESSION_SPARED_MAX and lease.bucket > self._next_bucket:
+                    lease.spared += 1
+                else:
                     expired.append((session_id, lease.attach_zxid))
                     lease.bucket = self._bucket_after(now_ms + lease.timeout_ms + self._grace_ms)
-                lease.is_spared = True
+                    lease.spared = SESSION_SPARED_MAX
                 self._buckets.setdefault(lease.bucket, {})[session_id] = None
             self._next_bucket += 1
         return expired
