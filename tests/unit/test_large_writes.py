@@ -18,7 +18,7 @@ from fastzk.errors import ErrorCode
 from fastzk.wire.frames import split_message
 from fastzk.wire.records import ConnectRequest, ConnectResponse, decode_reply_header
 from support.model import packed
-from support.serving import Node, connected, framed, heard, make_create, make_set, move, opened
+from support.serving import Node, connected, framed, heard, make_create, make_set, move, opened, packed
 
 PATHS = (b"/", b"/a", b"/b")
 ENTRY, PART = 416, 25
@@ -118,6 +118,19 @@ def test_while_disks_are_full_what_would_grow_is_refused_in_its_turn_and_takes_n
     assert errors_of(node, client, (OpCode.CREATE, make_create(b"/a", bytes(600))), first_xid=75) == [ErrorCode.NODE_EXISTS]
     close_tree(node, False)
     assert errors_of(node, client, more, first_xid=80) == [0]
+
+
+def test_who_may_not_write_learns_nothing_by_full_disks_and_takes_no_log(node: Node) -> None:
+    client = connected(node)
+    read_only = struct.pack(">ii", 1, 1) + packed(b"world") + packed(b"anyone")
+    creates = [(OpCode.CREATE, make_create(path, bytes(600))) for path in (b"/a", b"/a/b")]
+    assert errors_of(node, client, *creates, (OpCode.SET_ACL, packed(b"/a") + read_only + struct.pack(">i", -1))) == [0, 0, 0]
+    close_tree(node)
+    before = node.machine_arena.applied_index
+    sets = [(OpCode.SET_DATA, make_set(path, bytes(size))) for path, size in ((b"/a", 599), (b"/a", 601), (b"/c", 600))]
+    creates = [(OpCode.CREATE, make_create(path, bytes(600))) for path in (b"/a/b", b"/a/c")]
+    assert errors_of(node, client, *sets, *creates, first_xid=60) == [ErrorCode.SYSTEM_ERROR] * 5
+    assert node.machine_arena.applied_index == before
 
 
 def test_one_that_was_done_before_the_disks_were_full_is_not_refused_when_it_is_asked_again(node: Node) -> None:

@@ -34,6 +34,7 @@ from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_live, buffer_room, load_be32)
 from fastzk._core.jute cimport jute_bytes, jute_over, jute_t
 from fastzk._core.apply.early_refusal cimport is_refused_early
+from fastzk._core.tree.acl cimport caller_t
 from fastzk._core.apply.local_sessions cimport makes_ephemeral
 from fastzk._core.apply.parts cimport WHOLE_HEAD, parts_are_known
 from fastzk._core.tree.reads cimport READ_LONG, READ_LOST, read_answer, read_decode, read_expect
@@ -494,7 +495,8 @@ cdef class Requests(WatchRequests):
         Its beginning comes last, with the operation: who looks at entries finds the path there."""
         cdef size_t part = self.entry_max // PARTS_OF_ENTRY * 63 // 64      # with what the arena adds it fills a block there
         cdef size_t at
-        if c.parted == 0 and is_refused_early(&self.arena.arena, c.session_id, xid, op, body, size):
+        cdef caller_t who = caller_t(buffer_begin(&c.identities), <uint32_t>buffer_live(&c.identities))
+        if c.parted == 0 and is_refused_early(&self.arena.arena, c.session_id, &who, xid, op, body, size):
             if not connection_is_level(c):
                 return False                        # a delete before it may make room
             self.answer_now(c, slot, xid, ERR_SYSTEM)
