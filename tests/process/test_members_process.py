@@ -116,6 +116,8 @@ def test_a_dead_node_is_replaced_and_its_place_may_be_taken_again(disk: Path) ->
 def test_an_observer_serves_is_promoted_and_goes_back(disk: Path) -> None:
     with GrowingEnsemble(2, disk) as ensemble, super_client(ensemble.nodes[0]) as admin:
         watcher = ensemble.add()
+        command = "fastzk reconfig -add 3={}:{}\n".format(*ensemble.places[3])
+        wait_for(lambda: command in watcher.log_path.read_text(), SERVE_S_MAX, "it to say how it is added")
         data, _ = admin.reconfig(ensemble.spec(watcher, "observer"), None, None)
         assert ensemble.spec(watcher, "observer") in data.decode()
         wait_for(lambda: watcher.mode() == "observer", SERVE_S_MAX, "the observer to serve")

@@ -3,6 +3,7 @@
 Method: calm worlds (calm.py) in which a test makes disks slow, or fail, and looks at who leads, who serves, and what is there."""
 
 import errno
+import logging
 from dataclasses import replace
 from random import Random
 
@@ -89,6 +90,19 @@ def test_a_leader_with_a_slow_disk_hands_over_once() -> None:
     world.write(seconds=30, rate=10)
     assert applied_index(world.leader_host()) >= before + 290, "writes go by the quick disks"
     assert world.led == led
+
+
+@pytest.mark.parametrize(("is_full", "cause"), [(False, "a much slower disk than node"), (True, "a full disk, and node")])
+def test_a_leader_that_hands_over_says_what_ails_its_disk(is_full: bool, cause: str, caplog: pytest.LogCaptureFixture) -> None:
+    world = Calm()
+    former = world.leader_host()
+    caplog.set_level(logging.WARNING, "fastzk.engine")
+    if is_full:
+        former.disk.free_bytes = 0
+    else:
+        former.slow_us = SLOW_US
+    world.write(seconds=15, rate=10)
+    assert f"node {former.node_id} has {cause} {world.leader_host().node_id}" in caplog.text
 
 
 @pytest.mark.parametrize("gone", range(4))

@@ -234,7 +234,7 @@ class NodeCore:
             if own:
                 self._pending.drop(OpCode.CLOCK)
                 self._pending.put_back(own)
-        self._slow_disk.tick(self._now_ms)
+        self._slow_disk.tick(self._now_ms, self.writer.lacks_room)
 
     def _is_calm(self) -> bool:
         """Whether this node has a leader and nothing under way."""

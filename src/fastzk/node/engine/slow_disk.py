@@ -30,8 +30,8 @@ class SlowDisk:
         self._peer = peer
         self._judge = Judgement()
 
-    def tick(self, now_ms: int) -> None:
-        """One unit of time has passed."""
+    def tick(self, now_ms: int, lacks_room: bool) -> None:
+        """One unit of time has passed.  lacks_room: the log waits because its disk is full."""
         peer = self._peer
         if not peer.is_leading():
             self._judge.reset()
@@ -40,7 +40,11 @@ class SlowDisk:
         there = peer.streaming()
         counted = {node_id: index for node_id, index in peer.counted().items() if node_id in voters and node_id in there}
         quicker = self._judge.look(now_ms, peer.last_index, peer.synced_index, counted, len(voters) // 2 + 1)
-        if quicker and peer.transfer(quicker):
+        if not quicker or not peer.transfer(quicker):
+            return
+        if lacks_room:
+            logger.warning("node %d has a full disk, and node %d is to lead", peer.node_id, quicker)
+        else:
             logger.warning("node %d has a much slower disk than node %d, which is to lead", peer.node_id, quicker)
 
 

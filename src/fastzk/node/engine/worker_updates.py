@@ -195,7 +195,8 @@ class WorkerUpdates:
         elif self._rejoining.is_new:
             missing = ", ".join(map(str, self._rejoining.missing())) or "what the others have seen"
             text = "node %d waits for %s: the first start of an ensemble needs all its nodes, once; or it is to be added: "
-            logger.warning(text + "fastzk reconfig -add %d=HOST:PORT", node_id, missing, node_id)
+            address, role = self._config.peers.get(node_id, "HOST:PORT"), ":observer" if node_id in self._config.observers else ""
+            logger.warning(text + "fastzk reconfig -add %d=%s%s", node_id, missing, node_id, address, role)
         elif self._serving_state.is_unheard and leader_id:
             logger.warning(
                 "node %d hears its leader, node %d, and is not heard by it: can it connect to the other nodes?", node_id, leader_id
