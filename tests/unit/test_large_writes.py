@@ -18,7 +18,7 @@ from fastzk.errors import ErrorCode
 from fastzk.wire.frames import split_message
 from fastzk.wire.records import ConnectRequest, ConnectResponse, decode_reply_header
 from support.model import packed
-from support.serving import Node, connected, framed, heard, make_create, make_set, move, opened, packed
+from support.serving import Node, connected, framed, heard, make_create, make_set, move, opened
 
 PATHS = (b"/", b"/a", b"/b")
 ENTRY, PART = 416, 25
