@@ -174,8 +174,8 @@ CONTAINER_CHECK_MS = 60_000
 TOUCH_MS = 250
 TOUCH_GRACE_MS = 500
 
-# How often a session that is not heard of gets its time anew because a worker or a node has ended, perhaps with the only news of it.
-# Where workers end without end, a dead client keeps its locks for one timeout more than so many.
+# How often a silent session gets its time anew because a worker or a node has ended, perhaps with the only news of it.
+# Where workers keep ending, a dead client keeps its locks for so many timeouts more, at most.
 SESSION_SPARED_MAX = 3
 
 # Of a node's connections that are asked to move to another node in a second, if it has too many: a node that returns has its share
