@@ -114,6 +114,22 @@ def test_where_the_clear_is_allowed_nodes_go_over_to_tls_one_by_one(tmp_path: Pa
         assert caplog.text.count("is spoken to in the clear: the other side speaks without TLS only") == 1
 
 
+def test_who_was_spoken_to_in_the_clear_is_not_once_its_certificate_is_good(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO)
+    with sealed(tmp_path, OWN, Signer().sign("127.0.0.1"), "--insecure-listen", "peers") as pair:
+        pair.speak()
+        assert caplog.text.count("is spoken to in the clear") == 2
+        pair.files[2].show(OWN)
+        pair.look()
+        pair.until(lambda: "node 1 is spoken to inside TLS from now on" in caplog.text)
+        pair.speak()  # by which node 1 learns who has called
+        pair.until(lambda: "node 2 is spoken to inside TLS from now on" in caplog.text)
+        pair.speak()
+        assert (pair.one.take_lost(), pair.two.take_lost()) == ([], [])
+
+
 def test_whom_the_members_have_elsewhere_is_heard_no_more(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     with sealed(tmp_path) as pair:
         pair.speak()

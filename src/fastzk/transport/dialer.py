@@ -4,7 +4,7 @@ A host's name is looked up anew each time, since a node that moves has another a
 A name that nobody knows yet, as while a name server starts, is told, and asked for again.
 
 Inside TLS, where the node has it.  Where it may also speak in the clear it does so with a node that cannot do better, and says so
-in the log.  A connection whose certificates are out of date is replaced by another, and ends when that is ready.
+in the log; until that calls inside TLS.  A connection whose certificates are out of date ends when its successor is ready.
 
 Silence is the kernel's to notice (TCP_USER_TIMEOUT): nodes say each second that they are there, and who does not acknowledge that
 for LINK_SILENCE_MS_MAX is called anew.  TCP itself would try the old connection only after as long as a cut has lasted."""
@@ -75,10 +75,12 @@ class Dialer:
         else:
             self.connection = self._call(now_s)
 
-    def hurry(self) -> None:
-        """The node has called: the next try is not put off."""
+    def hurry(self, *, is_inside_tls: bool) -> None:
+        """The node has called: the next try is not put off.  If inside TLS, a connection in the clear is out of date."""
         if self.connection is None:
             self._due_s = 0.0
+        elif is_inside_tls and self.connection.is_ready and self.connection.certificate is None:
+            self.connection.credentials = None
 
     def end(self, now_s: float) -> None:
         """The connection is over: there will be another."""
@@ -122,6 +124,9 @@ class Dialer:
         """Has another one made in place of a connection that is out of date, and takes it when it is ready."""
         if self.successor is not None:
             if self.successor.is_ready and not connection.wants_room:
+                if connection.certificate is None and self.successor.certificate is not None:
+                    self._tell_clear_s = 0.0
+                    logger.info("node %d is spoken to inside TLS from now on", self._node_id)
                 self.connection, self.successor = self.successor, None
                 connection.close()
             elif now_s >= self._due_s:

@@ -219,7 +219,7 @@ class Links:
                 connection.refuse(why)
                 return False
             if why:
-                self._complaints.say(f"without --insecure-listen peers this would be refused: {why}", time.monotonic())
+                self._complaints.say(f"were TLS demanded between nodes, this would be refused: {why}", time.monotonic())
         connection.speaks_for = sender
         return True
 
@@ -425,7 +425,7 @@ class Links:
             connection.trust()
             self._stranger_time.know(connection.address)
             if sender in self._dialers:  # it is there again
-                self._dialers[sender].hurry()
+                self._dialers[sender].hurry(is_inside_tls=connection.certificate is not None)
                 self._tend_due_s = now_s
         if self.history and history and history != self.history:
             self.complain(f"node {sender}", f"its data is of another ensemble: history {history:016x}, ours {self.history:016x}")

@@ -162,8 +162,6 @@ class PeerCertificates:
             context.sslobject_class = refused.session_class()
         faults = key_faults(tls) if self._tells else []
         if why := why_no_tls(caller, called, is_mutual=True) or why_not(chain[0].der, self._node_id, tls.address.host):
-            level, what = (
-                (logging.ERROR, "will") if self.is_needed else (logging.WARNING, "would, without --insecure-listen peers,")
-            )
+            level, what = (logging.ERROR, "will") if self.is_needed else (logging.WARNING, "would, if they demanded TLS,")
             faults.append(Fault(level, f"{chain[0].where}: other nodes {what} refuse this one: {why}"))
         return PeerCredentials(called, chain, authorities, faults, refused, caller=caller)
