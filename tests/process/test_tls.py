@@ -305,6 +305,8 @@ def test_a_worker_that_starts_while_certificates_are_broken_serves_the_others(tm
             client.start(SECONDS)
             client.stop()
         assert monitored(found.node.zk)["zk_tls_certificate_days_left"] == "0"
+        with pytest.raises((ConnectionResetError, ssl.SSLEOFError)), found.connected(found.client):
+            pass  # it is sent away, and does not wait for its handshake for ever
         found.server.certificate.write_bytes(good)
         with found.connected(found.client) as stream:
             assert identities(stream)

@@ -282,6 +282,8 @@ class Worker:
                 logger.error("worker %d lets nobody in inside TLS, the certificates cannot be used: %s", self._config.worker, error)
             self._door_fault = str(error)
             self._stats.count(self._config.stats_slot, "tls_certificate_days", 1)  # 0 are left, which alarms look for
+            for fd in self._config.tls_fds:
+                _send_away(fd)
         else:
             self._loop.open_tls(self._config.tls_fds, self._door)
 
@@ -522,6 +524,15 @@ def _limits_there(arena: Arena) -> Iterator[bytes]:
         below = [] if err else [home + b"/" + name.encode() for name in decode_fields([STRINGS], names)[0][0]]
         yield from (path for path in below if path.endswith(b"/zookeeper_limits"))
         ahead += [path for path in below if not path.endswith((b"/zookeeper_limits", b"/zookeeper_stats"))]
+
+
+def _send_away(listen_fd: int) -> None:
+    """Closes the connections that no other worker has taken from a listener, so that their clients look for another node."""
+    # It ends when none is left, or no descriptor: the next second tries again.
+    with contextlib.suppress(OSError), socket.socket(fileno=os.dup(listen_fd)) as listener:
+        listener.setblocking(False)
+        for _ in range(socket.SOMAXCONN):
+            listener.accept()[0].close()
 
 
 def _name(place: int) -> str:
