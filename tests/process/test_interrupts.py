@@ -32,3 +32,17 @@ def test_an_interrupt_while_an_object_goes_is_heard_a_moment_later() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=30, check=True)
     assert done.stdout.split("\n") == ["goes on", "heard", ""]
     assert done.stderr == ""
+
+
+WHILE_IT_IMPORTS = """
+import signal, sys
+from fastzk.cli.main import main
+
+sys.addaudithook(lambda event, what: event == "import" and what[0] == "click" and signal.raise_signal(signal.SIGINT))
+sys.exit(main())
+"""
+
+
+def test_a_ctrl_c_while_the_command_is_imported_ends_it_as_any_other() -> None:
+    ended = subprocess.run([sys.executable, "-c", WHILE_IT_IMPORTS, "--help"], capture_output=True, timeout=30, check=False)
+    assert (ended.returncode, ended.stdout, ended.stderr) == (130, b"", b"")

@@ -6,6 +6,7 @@ import signal
 import sys
 
 AGAIN_S = 0.02
+INTERRUPTED = 130  # the exit code, as shells have it
 
 
 def keep_interrupts() -> None:

@@ -3,7 +3,7 @@
 import gc
 import sys
 
-from fastzk.cli.interrupts import keep_interrupts
+from fastzk.cli.interrupts import INTERRUPTED, keep_interrupts
 from fastzk.cli.process_list import hide_credentials
 
 
@@ -12,7 +12,10 @@ def main() -> int:
     hide_credentials(sys.argv)  # before others had time to look
     keep_interrupts()
     gc.disable()  # what is imported stays to the end: to look for garbage in it takes a tenth of a command's time
-    from fastzk.cli.program import run
+    try:
+        from fastzk.cli.program import run
+    except KeyboardInterrupt:
+        return INTERRUPTED
 
     gc.freeze()
     gc.enable()

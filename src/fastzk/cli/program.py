@@ -45,6 +45,7 @@ from fastzk.cli import (
 from fastzk.cli.connection import CONNECT_S_MAX, Connection, check_input, told
 from fastzk.cli.contexts import read_contexts
 from fastzk.cli.habits import Commands, explain
+from fastzk.cli.interrupts import INTERRUPTED
 from fastzk.cli.places import (
     AUTH_VARIABLE,
     SCHEME,
@@ -62,7 +63,6 @@ from fastzk.errors import ClientTimeoutError, ConnectionLoss, FastzkError, LockT
 from fastzk.text_files import lines_of
 from fastzk.version import VERSION
 
-INTERRUPTED = 130  # as shells have it
 NO_SERVER = os.EX_UNAVAILABLE
 ENDS = ("quit", "exit")
 _WITHOUT_SERVERS = (
