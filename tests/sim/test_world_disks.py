@@ -12,13 +12,14 @@ from calm import Calm, applied_index, is_serving
 
 import fastzk.node.engine.fetching
 from fastzk._core.apply.blocks import block_checksum, make_entry, seal
-from fastzk.limits import STALE_MS_MAX
+from fastzk.limits import FETCH_IDLE_MS_MAX, STALE_MS_MAX
 from fastzk.node.engine.slow_disk import STUCK_MS
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.raft.messages import Append
 from fastzk.wire.blocks import range_of
 from fastzk.wire.ensemble import encode
 from support.world.draw import Draw
+from support.world.node import Host
 
 SLOW_US = 2_500_000
 
@@ -159,8 +160,8 @@ def test_a_follower_that_falls_behind_serves_nobody_until_it_has_caught_up() -> 
     assert is_serving(late)
 
 
-def test_a_snapshot_is_fetched_to_its_end_while_newer_ones_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A node that began anew with each newer one once never got level."""
+def fetching_slowly(monkeypatch: pytest.MonkeyPatch) -> tuple[Calm, Host]:
+    """A world, and its node that has just lost its disk: several snapshots are taken while it fetches one."""
     monkeypatch.setattr(fastzk.node.engine.fetching, "PIECE_BYTES_MAX", 8)  # of some 2 KB: as many pieces as a large one has
 
     def scale(draw: Draw) -> None:
@@ -174,16 +175,62 @@ def test_a_snapshot_is_fetched_to_its_end_while_newer_ones_are_taken(monkeypatch
     behind.crash("and loses its disk")
     behind.wipe()
     world.lossy.add(behind.node_id)
+    return world, behind
+
+
+def write_until_level(world: Calm, behind: Host) -> None:
     for _ in range(60):
         world.write(seconds=1, rate=60)
         if applied_index(behind) > applied_index(world.leader_host()) - 60:
-            break
-    else:
-        pytest.fail("it is not level after a minute")
+            return
+    pytest.fail("it is not level after a minute")
+
+
+def overtaken(world: Calm) -> int:
+    """Writes until the leader keeps a snapshot only because it is fetched; gives its index."""
+    leader = world.leader_host().core
+    assert leader is not None
+    for _ in range(20):
+        before = leader.snapshots.store.list()
+        world.write(seconds=1, rate=60)
+        now = leader.snapshots.store.list()
+        if len(before) > 3 and now[0] == before[0] and before[1] not in now:
+            return now[0]
+    pytest.fail("none is kept")
+
+
+def test_a_snapshot_is_fetched_to_its_end_while_newer_ones_are_taken(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node that began anew with each newer one once never got level."""
+    world, behind = fetching_slowly(monkeypatch)
+    write_until_level(world, behind)
     world.write(seconds=3, rate=60)
     leader = world.leader_host().core
     assert leader is not None
     assert len(leader.snapshots.store.list()) <= 5
+
+
+def test_a_leader_whose_disk_fills_up_keeps_nothing_for_who_fetches(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Else one follower that cannot store a snapshot stops the leader, too."""
+    world, behind = fetching_slowly(monkeypatch)
+    index, leader = overtaken(world), world.leader_host()
+    assert leader.core is not None
+    room, leader.disk.free_bytes = leader.disk.free_bytes, 0
+    world.run_for(1)
+    assert index not in leader.core.snapshots.store.list()
+    assert leader.core.log.first_index > index + 1
+    leader.disk.free_bytes = room
+    write_until_level(world, behind)
+
+
+def test_what_was_kept_for_a_fetch_goes_when_that_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Without a next snapshot, for which there may be no room until then."""
+    world, behind = fetching_slowly(monkeypatch)
+    index, leader = overtaken(world), world.leader_host().core
+    assert leader is not None
+    monkeypatch.setattr(behind, "start", lambda: None)
+    behind.crash("for good")
+    world.run_for(FETCH_IDLE_MS_MAX / 1000 + 2)
+    assert index not in leader.snapshots.store.list()
 
 
 def test_blocks_that_do_not_follow_are_refused_and_end_nobody() -> None:

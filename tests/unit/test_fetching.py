@@ -4,6 +4,7 @@ it costs the leader's turns no read of the disk.
 Method: the two sides of a transfer over simulated disks, moved by hand, one offer after the other."""
 
 import errno
+import logging
 import threading
 from collections import Counter, deque
 
@@ -12,7 +13,7 @@ import pytest
 from fastzk import limits
 from fastzk._core.tree.namespace import format_tree
 from fastzk.node.engine.disk_tasks import DiskTasks
-from fastzk.node.engine.fetching import Fetching
+from fastzk.node.engine.fetching import SAID_MS, Fetching
 from fastzk.node.engine.sharing import BEGIN_MS, RETRY_MS, Sharing
 from fastzk.storage import snapshot_transfer
 from fastzk.storage.disk_thread import DiskThread
@@ -121,6 +122,19 @@ def test_a_follower_whose_disk_refuses_keeps_no_file_open_and_takes_the_next_off
     assert two.store.verify(NEWER)
 
 
+def test_a_follower_without_room_says_what_to_do_and_not_at_each_offer(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO)
+    two = Two()
+    for _ in range(5):
+        two.disk.fail_at(1, errno.ENOSPC)
+        assert not two.offer()
+    assert caplog.text.count("fetching the snapshot") == caplog.text.count("cannot be stored") == 1
+    assert f"make room for its {len(two.content(NEWER))} bytes, or replace this node" in caplog.text
+    two.disk.fail_at(1, errno.ENOSPC)
+    assert not two.offer(after_ms=SAID_MS)
+    assert caplog.text.count("cannot be stored") == 2
+
+
 def test_what_was_fetched_and_cannot_be_read_is_fetched_anew() -> None:
     two = Two()
     part = two.store.path(NEWER, PARTIAL)
@@ -206,6 +220,16 @@ def test_a_leader_lets_go_of_a_snapshot_that_nobody_fetches_any_more() -> None:
     two.wait_for_disks()
     assert two.sharing.fetched() == []
     assert two.source.open_count == 0
+
+
+def test_a_leader_lets_go_of_a_snapshot_that_was_removed_while_it_is_fetched() -> None:
+    two = Two()
+    assert not two.offer(messages=2)
+    assert two.source.open_count == 1
+    two.offered.remove(NEWER)
+    two.sharing.tick(two.now_ms, [], {NEWER})
+    two.wait_for_disks()
+    assert (two.sharing.fetched(), two.source.open_count) == ([], 0)
 
 
 @pytest.mark.parametrize("ask", [Ask(NEWER, (1 << 64) - 1, CHUNK_BYTES), Ask(NEWER, 0, 0), Ask(77, 0, CHUNK_BYTES)])

@@ -221,7 +221,7 @@ class NodeCore:
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
         self._fetching.tick(self._now_ms, self.machine.applied_index)
-        self._sharing.tick(self._now_ms, self.peer.behind())
+        self._sharing.tick(self._now_ms, self.peer.behind(), self.snapshots.removed)
         if self._ticks % limits.TEND_TICKS == 0:
             self._tend()
         is_floor_due = self._ticks % limits.FLOOR_TICKS == 0 and not self.promises.is_busy

@@ -7,6 +7,7 @@ Rule: the file is written, synced and checked beside the turns (disk_tasks.py)."
 
 from __future__ import annotations
 
+import errno
 import logging
 from collections.abc import Callable
 from functools import partial
@@ -19,6 +20,8 @@ from fastzk.wire.maintenance_messages import PIECE_BYTES_MAX, Ask, CareMessage, 
 
 # Without an answer for so long a piece is asked for again.
 ASK_MS = 500
+# A snapshot that cannot be stored is offered again each second; the log says so after so long.
+SAID_MS = 60_000
 
 logger = logging.getLogger("fastzk.snapshots")
 
@@ -36,6 +39,8 @@ class Fetching:
         # The leader that offered it, and its epoch, which this node is in: the snapshot holds nothing of a later one.
         self._source = self._epoch = 0
         self._now_ms = self._asked_ms = self._applied_index = 0
+        # Bytes of the one that was offered last; and until when the log is not told of tries, since one has failed.
+        self._size = self._quiet_ms = 0
         # A snapshot is on the disk that is to be begun with.
         self.has_arrived = False
 
@@ -49,8 +54,9 @@ class Fetching:
             known.close()
             known = self._download = None
         if known is None:
-            self._source, self._epoch = leader_id, epoch
-            logger.info("fetching the snapshot at entry %d from node %d: %d bytes", offer.index, leader_id, offer.size)
+            self._source, self._epoch, self._size = leader_id, epoch, offer.size
+            if now_ms >= self._quiet_ms:
+                logger.info("fetching the snapshot at entry %d from node %d: %d bytes", offer.index, leader_id, offer.size)
             self._work(partial(self._open, offer), self._go_on)
         elif (self._source, self._epoch) != (leader_id, epoch):
             # Another leader: it may have the same, and says so if not.
@@ -97,7 +103,7 @@ class Fetching:
         def has_ended(error: Exception | None) -> None:
             self._is_at_work = False
             if isinstance(error, OSError):
-                logger.warning("the snapshot cannot be stored: %s; it is fetched when the leader offers it again", error)
+                self._say_not_stored(error)
                 self.close()
             elif isinstance(error, SnapshotDamaged):
                 logger.warning("%s: it came damaged, and is fetched again from there", error)
@@ -109,6 +115,14 @@ class Fetching:
                 then()
 
         self._transfers.do(task, has_ended)
+
+    def _say_not_stored(self, error: OSError) -> None:
+        if self._now_ms < self._quiet_ms:
+            return
+        self._quiet_ms = self._now_ms + SAID_MS
+        remedy = f": make room for its {self._size} bytes, or replace this node by one with an empty data directory"
+        is_full = error.errno in (errno.ENOSPC, errno.EDQUOT)
+        logger.warning("the snapshot cannot be stored: %s; it is tried again all the time%s", error, remedy if is_full else "")
 
     def _go_on(self) -> None:
         download = self._download

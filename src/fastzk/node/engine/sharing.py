@@ -1,7 +1,8 @@
 """A leader's side of snapshots' transfers: an offer to who is too far behind for the log, and pieces for who asks (fetching.py).
 
 Rule: what is fetched is fetched to its end, however many newer ones there are by then: else a node that fetches slower than
-snapshots are taken would never get level.  So the leader keeps it, and the log behind it, as long as the fetch moves.
+snapshots are taken would never get level.  So the leader keeps it, and the log behind it, as long as the fetch moves,
+and its own disk has room (snapshots.py).
 Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
 Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py), for one node after the other.
 Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
@@ -70,11 +71,14 @@ class Sharing:
         self._uploads: dict[int, Upload] = {}
         self._data: bytes | None = None
 
-    def tick(self, now_ms: int, behind: Sequence[int]) -> None:
-        """Offers a snapshot to those that need one, and goes on with what was asked."""
+    def tick(self, now_ms: int, behind: Sequence[int], removed: Collection[int] = ()) -> None:
+        """Offers a snapshot to those that need one, and goes on with what was asked.
+
+        removed: indexes of snapshots that have been; an open one would keep its room on the disk."""
         self._now_ms, self._shared = now_ms, 0
         for node_id, fetch in [*self._fetches.items()]:
-            if now_ms - fetch.moved_ms > limits.FETCH_IDLE_MS_MAX or now_ms - fetch.begin_ms > limits.FETCH_MS_MAX:
+            is_late = now_ms - fetch.moved_ms > limits.FETCH_IDLE_MS_MAX or now_ms - fetch.begin_ms > limits.FETCH_MS_MAX
+            if is_late or fetch.index in removed:
                 del self._fetches[node_id]
         for node_id in behind:
             if node_id not in self._due and (index := self._to_offer(node_id)):

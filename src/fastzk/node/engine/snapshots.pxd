@@ -31,6 +31,7 @@ cdef class Snapshots:
     cdef bint _has_shrunk
     cdef bint _has_failed
     cdef object _files
-    cdef object _removed
+    cdef readonly set removed
+    cdef set _held
 
     cpdef bint is_due_after(self, Range batch) except -1

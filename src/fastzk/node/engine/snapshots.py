@@ -5,6 +5,7 @@
     taken     from the arena as it is at the end of a block, by a thread (or a simulation) that does the job step by step
     kept      the last few, what somebody fetches (sharing.py), and the log behind the oldest of them; the rest is removed
 
+Rule: nothing is kept for a fetch where there is just room for the next snapshot: a follower's trouble must not stop its leader.
 Rule: a snapshot that cannot be written is given up, and said; the log is kept on.
 Rule: nothing is removed for a snapshot only because its name is there: that may not be on the disk yet, and what stands before a
 fetched one is still to be applied until the node has begun anew.
@@ -97,7 +98,9 @@ class Snapshots:
         self._newest_index = machine.applied_index
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
-        self._removed: set[int] = set()
+        self.removed: set[int] = set()
+        # Of those that are kept for others, who fetch them.
+        self._held: set[int] = set()
 
     def is_due_after(self, batch: Range) -> bool:
         """A batch was applied.  Whether a snapshot is to be taken now."""
@@ -156,7 +159,8 @@ class Snapshots:
         fetched: indexes of the snapshots that others are fetching."""
         if self._run is not None and self._run.is_done:
             self._end(self._run)
-        return self._purge(fetched) if self._is_purge_due else False
+        before, self._held = self._held, set(() if self._is_urgent else fetched)
+        return self._purge(self._held) if self._is_purge_due or before - self._held else False
 
     def _end(self, run: SnapshotRun) -> None:
         assert self._job is not None, "a run without a job"
@@ -175,13 +179,13 @@ class Snapshots:
         """Removes the snapshots that are too many, and the log behind those that are kept."""
         self._is_purge_due = False
         listed = self.store.list()
-        self._removed.intersection_update(listed)
-        listed = [index for index in listed if index not in self._removed and index <= self._newest_index]
+        self.removed.intersection_update(listed)
+        listed = [index for index in listed if index not in self.removed and index <= self._newest_index]
         kept = 1 if self._thrifty_bytes else self._pace.kept
         newest = listed[-kept:]
         gone = [index for index in listed if index not in newest and index not in fetched]
         if gone:
-            self._removed.update(gone)
+            self.removed.update(gone)
             self._files.do(partial(self.store.remove, *gone))
         if len(newest) < kept:
             return False
