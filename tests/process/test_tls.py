@@ -308,6 +308,7 @@ def test_a_worker_that_starts_while_certificates_are_broken_serves_the_others(tm
         with pytest.raises((ConnectionResetError, ssl.SSLEOFError)), found.connected(found.client):
             pass  # it is sent away, and does not wait for its handshake for ever
         found.server.certificate.write_bytes(good)
+        wait_for(lambda: monitored(found.node.zk)["zk_tls_certificate_days_left"] != "0", SECONDS, "the certificates to be in use")
         with found.connected(found.client) as stream:
             assert identities(stream)
 
