@@ -129,7 +129,7 @@ def test_a_follower_without_room_says_what_to_do_and_not_at_each_offer(caplog: p
         two.disk.fail_at(1, errno.ENOSPC)
         assert not two.offer()
     assert caplog.text.count("fetching the snapshot") == caplog.text.count("cannot be stored") == 1
-    assert f"make room for its {len(two.content(NEWER))} bytes, or replace this node" in caplog.text
+    assert f"make room for its {len(two.content(NEWER))} bytes; or, while the others serve, replace" in caplog.text
     two.disk.fail_at(1, errno.ENOSPC)
     assert not two.offer(after_ms=SAID_MS)
     assert caplog.text.count("cannot be stored") == 2

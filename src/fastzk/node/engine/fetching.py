@@ -120,7 +120,7 @@ class Fetching:
         if self._now_ms < self._quiet_ms:
             return
         self._quiet_ms = self._now_ms + SAID_MS
-        remedy = f": make room for its {self._size} bytes, or replace this node by one with an empty data directory"
+        remedy = f": make room for its {self._size} bytes; or, while the others serve, replace this node by an empty one"
         is_full = error.errno in (errno.ENOSPC, errno.EDQUOT)
         logger.warning("the snapshot cannot be stored: %s; it is tried again all the time%s", error, remedy if is_full else "")
 
