@@ -116,6 +116,11 @@ def clients_of(text: str) -> dict[int, Address]:
     return {int(number): address for number, where in found if (address := _address(where)) is not None}
 
 
+def add_command(node_id: int, address: Address | str, is_observer: bool) -> str:
+    """What an operator types to make a member of this node."""
+    return f"fastzk reconfig -add {node_id}={address}{':observer' if is_observer else ''}"
+
+
 def _reached(address: Address | None, config: NodeConfig) -> Address | None:
     """An address that this node listens on, as other machines know it."""
     if address is None or (address.is_loopback and any(not peer.is_loopback for peer in config.peers.values())):

@@ -12,6 +12,7 @@ import logging
 
 from fastzk._core.apply.machine import Machine
 from fastzk.config import NodeConfig
+from fastzk.node.admin.zk_config_text import add_command
 from fastzk.node.engine.ports import Workers
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.worker_links import FOLLOWER, LEADER, LOOKING, OBSERVER, STANDALONE, NodeStatus
@@ -194,9 +195,9 @@ class WorkerUpdates:
             logger.warning("node %d is no member of its ensemble (nodes %s): end it, or add it again by reconfig", node_id, every)
         elif self._rejoining.is_new:
             missing = ", ".join(map(str, self._rejoining.missing())) or "what the others have seen"
-            text = "node %d waits for %s: the first start of an ensemble needs all its nodes, once; or it is to be added: "
-            address, role = self._config.peers.get(node_id, "HOST:PORT"), ":observer" if node_id in self._config.observers else ""
-            logger.warning(text + "fastzk reconfig -add %d=%s%s", node_id, missing, node_id, address, role)
+            text = "node %d waits for %s: the first start of an ensemble needs all its nodes, once; or it is to be added: %s"
+            address = self._config.peers.get(node_id, "HOST:PORT")
+            logger.warning(text, node_id, missing, add_command(node_id, address, node_id in self._config.observers))
         elif self._serving_state.is_unheard and leader_id:
             logger.warning(
                 "node %d hears its leader, node %d, and is not heard by it: can it connect to the other nodes?", node_id, leader_id

@@ -11,6 +11,7 @@ from __future__ import annotations
 from http import HTTPStatus
 
 from fastzk.node.admin.four_letter_words import NodeFacts
+from fastzk.node.admin.zk_config_text import add_command
 from fastzk.node.http.command_fields import members
 
 STILL_S_MAX = 30
@@ -75,6 +76,5 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     more = "; who only reads is served" if facts.is_read_only else ""
     if not facts.zxid:  # who is no member yet is not answered by those that run
         own = next(each for each in known if each.node_id == facts.node_id)
-        role = ":observer" if own.is_observer else ""
-        more += f"; or it is to be added: `fastzk reconfig -add {own.node_id}={own.address}{role}`"
+        more += f"; or it is to be added: `{add_command(own.node_id, own.address, own.is_observer)}`"
     return f"no leader is known, and {needed} of {len(voters)} voters must be there: {'; '.join(reasons)}{more}"
