@@ -6,6 +6,8 @@ shown nothing outside the used heap.  Method: small regions in bytearrays, damag
 import mmap
 import os
 import struct
+import subprocess
+import sys
 
 import pytest
 
@@ -100,6 +102,23 @@ def test_a_region_stays_while_its_arena_lives() -> None:
         region.close()
     del arena
     region.close()
+
+
+IN_A_CYCLE = """
+import gc, mmap
+from fastzk._core.memory.arena import Arena
+
+cycle = [Arena.create(memoryview(mmap.mmap(-1, 1 << 20)))]
+cycle.append(cycle)
+del cycle
+gc.collect()
+"""
+
+
+def test_an_arena_on_a_view_may_be_garbage() -> None:
+    """Python before 3.12.7 crashes when it collects a memoryview whose buffer is still lent (gh-77894)."""
+    ended = subprocess.run([sys.executable, "-c", IN_A_CYCLE], capture_output=True, timeout=60, check=False)
+    assert (ended.returncode, ended.stderr) == (0, b"")
 
 
 def test_a_large_reservation_takes_only_the_pages_it_touches() -> None:
