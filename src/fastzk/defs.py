@@ -186,3 +186,5 @@ ANY_VERSION = -1  # a version that matches whatever the znode's is
 _WORDS = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs"
 WORDS = frozenset(_WORDS.split())
 WORDS_OFFERED = frozenset(("conf", "dirs", "envi", "isro", "mntr", "ruok", "srvr", "stat", "wchs"))
+# In what a node answers to envi while it does not serve: why.
+NOT_SERVING_KEY = "fastzk.not_serving"

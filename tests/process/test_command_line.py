@@ -5,6 +5,7 @@ Method: the installed program, as a process, at one real node; the shell through
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -333,7 +334,9 @@ def test_the_state_of_each_node(ensemble: Ensemble) -> None:
     wait_for(lambda: "not currently serving" in four_letter_word(alone.zk, "srvr"), WAIT_S, "the last one to give up")
     done = status("-s", f"zk://{ensemble.zk_hosts}")
     assert done.returncode == 1
-    assert f"{alone.zk_host}  This ZooKeeper instance is not currently serving requests" in done.stdout
+    assert f"{alone.zk_host}  This ZooKeeper instance is not currently serving requests: " in done.stdout
+    missing = r"no leader is known, and 2 of 3 voters must be there: nothing is heard of node \d at \S+, node \d at"
+    wait_for(lambda: re.search(missing, status("-s", f"zk://{ensemble.zk_hosts}").stdout), WAIT_S, "the others to be missed")
     assert f"{killed.zk_host}  does not answer: Connection refused" in done.stdout
     assert status(of="--wait 0.1").returncode == 1
     with subprocess.Popen([*command, "status", "--wait", str(WAIT_S)], stdout=subprocess.PIPE, text=True) as waiting:

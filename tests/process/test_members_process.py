@@ -16,6 +16,7 @@ from kazoo.exceptions import BadArgumentsError, BadVersionError, NewConfigNoQuor
 from fastzk import Client, errors
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, four_letter_word, wait_for
 from support.clients import kazoo_client, native_client
+from support.command import fastzk
 from support.growing import CONFIG_PATH, SUPER, GrowingEnsemble
 from support.ledger import Writer, progress
 
@@ -118,6 +119,7 @@ def test_an_observer_serves_is_promoted_and_goes_back(disk: Path) -> None:
         watcher = ensemble.add()
         command = "fastzk reconfig -add 3={}:{}\n".format(*ensemble.places[3])
         wait_for(lambda: command in watcher.log_path.read_text(), SERVE_S_MAX, "it to say how it is added")
+        wait_for(lambda: command.strip() in fastzk(disk, "status", watcher.zk_host, code=1).stdout, SERVE_S_MAX, "status to say so")
         data, _ = admin.reconfig(ensemble.spec(watcher, "observer"), None, None)
         assert ensemble.spec(watcher, "observer") in data.decode()
         wait_for(lambda: watcher.mode() == "observer", SERVE_S_MAX, "the observer to serve")

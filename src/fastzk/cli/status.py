@@ -6,7 +6,7 @@ node             role      zxid         behind  connections  latency ms  znodes
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
-How far an upgrade is, and whether disks are full, they have from `mntr`."""
+How far an upgrade is, and whether disks are full, they have from `mntr`; why a node does not serve, from `envi`."""
 
 import re
 import socket
@@ -22,7 +22,7 @@ import click
 from fastzk.addresses import ZOOKEEPER_SCHEMES
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.client.hosts import Address, members_in, parse_hosts, tls_members_in
-from fastzk.defs import TLS_PORT, ZOOKEEPER_PORT
+from fastzk.defs import NOT_SERVING_KEY, TLS_PORT, ZOOKEEPER_PORT
 from fastzk.errors import ClientTimeoutError, ConnectionLoss
 
 if TYPE_CHECKING:
@@ -35,6 +35,7 @@ SERVING = ("leader", "follower", "standalone", "observer", "read-only")
 # Of Node.upgrade: a former version can come back; none can; the node is of one that knows no end of an upgrade.
 OPEN, ENDED, FORMER = "open", "ended", "former"
 
+_NOT_SERVING = "not currently serving"
 _GREETING = b"\xff"  # how ZeroMQ begins, which the native protocol goes over
 
 
@@ -211,11 +212,23 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
             example = f"fastzk status {address.host}:PORT"
             return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
         node = _parsed(text, answer.decode(errors="replace"))
+        if _NOT_SERVING in node.fault:
+            return _with_reason(node, tls, address)
         return _with_counters(node, tls, address) if node.role and b"-fastzk-" in answer else node
     except OSError as error:
         if tls is not None and tls.is_refused(error):
             return Node(text, fault=tls.explain(error))
         return Node(text, fault=f"does not answer: {error.strerror or error}")
+
+
+def _with_reason(node: Node, tls: "Tls | None", address: Address) -> Node:
+    """Of one that does not serve; ZooKeeper does not tell why, nor a node that is not to answer `envi`."""
+    try:
+        lines = _answer(tls, address, b"envi").decode(errors="replace").splitlines()
+    except OSError:
+        return node  # it has gone since
+    reason = dict(line.split("=", 1) for line in lines if "=" in line).get(NOT_SERVING_KEY)
+    return node._replace(fault=f"{node.fault}: {reason}") if reason else node
 
 
 def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:

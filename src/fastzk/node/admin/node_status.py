@@ -23,14 +23,24 @@ from fastzk.node.engine.housekeeping import config_text
 
 
 class NodeStatus:
-    """One node, as this process sees it.  `conf` is what the word conf tells."""
+    """One node, as this process sees it.  `conf` is what the word conf tells; first_members: as first_members_text()."""
 
-    def __init__(self, arena: Arena, stats: StatsPage, *, data_dir: str, conf: list[tuple[str, object]], voter_count: int) -> None:
+    def __init__(
+        self,
+        arena: Arena,
+        stats: StatsPage,
+        *,
+        data_dir: str,
+        conf: list[tuple[str, object]],
+        voter_count: int,
+        first_members: str = "",
+    ) -> None:
         self._arena = arena
         self._stats = stats
         self._data_dir = data_dir
         self._conf = conf
         self._voter_count = voter_count
+        self._first_members = first_members
         self._started_ms = monotonic_ms()
         # The data of /zookeeper/config when it was read last.
         self._members = ""
@@ -38,7 +48,7 @@ class NodeStatus:
     def facts(self, word: bytes, mode: str, *, is_serving: bool, is_read_only: bool) -> NodeFacts:
         """What the node is like now; who its members are, and the sizes of its files, only for a word that tells them."""
         arena = self._arena.counters()
-        membership = self._members_text() if word in (b"conf", b"mntr") else ""
+        membership = self._members_text() if word in (b"conf", b"envi", b"mntr") else ""
         has_sizes = bool(self._data_dir) and word in (b"conf", b"dirs")
         return NodeFacts(
             is_serving=is_serving or is_read_only,
@@ -65,7 +75,7 @@ class NodeStatus:
         """An engine that lost its core, or was stopped, in the midst of a write lets nobody read; then it is as it was."""
         with contextlib.suppress(BlockingIOError):
             self._members = config_text(self._arena)
-        return self._members
+        return self._members or self._first_members
 
 
 def environment() -> dict[str, str]:

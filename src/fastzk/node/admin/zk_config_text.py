@@ -21,6 +21,7 @@ import contextlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from fastzk.addresses import Address, AddressError
 from fastzk.config import NodeConfig
@@ -28,6 +29,21 @@ from fastzk.state.members import Members
 
 _OPENED = "doors"
 _TLS = "tls="
+_MEMBER = re.compile(r"^server\.(\d+)=(\S+):(\d+):(\d+):(\w+)(?:;(\S+))?$", re.MULTILINE)
+
+
+class MemberLine(NamedTuple):
+    """A line of /zookeeper/config."""
+
+    node_id: int
+    host: str
+    port: int
+    is_observer: bool
+    clients: str  # where they go; empty where the operator has not said it
+
+    @property
+    def address(self) -> str:
+        return f"{self.host}:{self.port}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +112,17 @@ def members_text(members: Members, clients: Mapping[int, Doors | Address]) -> st
         if found.tls:
             remarks.append(f"#tls.{each.node_id}={found.tls}")
     return "\n".join([servers, *remarks, version])
+
+
+def first_members_text(config: NodeConfig) -> str:
+    """The same of those that the configuration names, who are the members until an ensemble is founded."""
+    return members_text(Members.from_peers(config.peers, config.observers), {}) if config.peers else ""
+
+
+def members_of(text: str) -> list[MemberLine]:
+    """Who belongs to the ensemble, by a text of /zookeeper/config; nobody where a node stands alone."""
+    found = _MEMBER.findall(text)
+    return [MemberLine(int(number), host, int(port), role == "observer", clients) for number, host, port, _, role, clients in found]
 
 
 def doors_in(text: str) -> dict[int, Doors]:

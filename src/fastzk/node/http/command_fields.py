@@ -5,13 +5,13 @@ Rule: names and types are ZooKeeper's, since programs read them.  What is not co
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from fastzk.node.admin.counters import COUNTERS
 from fastzk.node.admin.four_letter_words import FULL_VERSION, TRACE_MASK, NodeFacts
+from fastzk.node.admin.zk_config_text import members_of
 from fastzk.storage.disk import RealFile
 from fastzk.storage.snapshot_file import read_header
 
@@ -29,7 +29,6 @@ _SETTINGS = {
     "serverId": "server_id",
     "clientPortListenBacklog": "client_port_listen_backlog",
 }
-_MEMBER = re.compile(r"^server\.(\d+)=(\S+):(\d+):(\d+):(\w+)(?:;(\S+))?$", re.MULTILINE)
 _LONG = (1 << 63) - 1  # what one of Java's can hold
 # Of an observer.
 _UNCOUNTED = dict.fromkeys(
@@ -39,26 +38,6 @@ _UNCOUNTED = dict.fromkeys(
 
 class UnanswerableError(Exception):
     """What a node like this one cannot tell; the text is ZooKeeper's."""
-
-
-class Member(NamedTuple):
-    """A line of /zookeeper/config."""
-
-    node_id: int
-    host: str
-    port: int
-    is_observer: bool
-    clients: str  # where they go; empty where the operator has not said it
-
-    @property
-    def address(self) -> str:
-        return f"{self.host}:{self.port}"
-
-
-def members(facts: NodeFacts) -> list[Member]:
-    """Who belongs to the ensemble; nobody where a node stands alone."""
-    found = _MEMBER.findall(facts.membership)
-    return [Member(int(number), host, int(port), role == "observer", clients) for number, host, port, _, role, clients in found]
 
 
 def configuration(facts: NodeFacts) -> Fields:
@@ -110,7 +89,7 @@ def leader(facts: NodeFacts) -> Fields:
     if facts.mode in ("standalone", "read-only"):
         raise UnanswerableError("server is not initialized")
     leader_id = facts.engine["leader_id"]
-    host = next((each.host for each in members(facts) if each.node_id == leader_id), "")
+    host = next((each.host for each in members_of(facts.membership) if each.node_id == leader_id), "")
     return {"is_leader": facts.mode == "leader", "leader_id": leader_id, "leader_ip": host}
 
 
@@ -124,7 +103,7 @@ def observers(facts: NodeFacts) -> Fields:
     heard = facts.heard if facts.mode == "leader" else ()
     listed = [
         {"remote_socket_address": each.address, "sid": each.node_id, **_UNCOUNTED}
-        for each in members(facts)
+        for each in members_of(facts.membership)
         if each.is_observer and each.node_id in heard
     ]
     return {"synced_observers": facts.engine["synced_observers"], "observers": listed}
@@ -177,14 +156,14 @@ def voting_view(facts: NodeFacts) -> Fields:
             "client_address": each.clients,
             "learner_type": "participant",
         }
-        for each in members(facts)
+        for each in members_of(facts.membership)
         if not each.is_observer
     }
     return {"current_config": view}
 
 
 def zab_state(facts: NodeFacts) -> Fields:
-    own = next((each for each in members(facts) if each.node_id == facts.node_id), None)
+    own = next((each for each in members_of(facts.membership) if each.node_id == facts.node_id), None)
     if own is None:
         return {"voting": False, "zabstate": ""}
     address = {"all_addresses": [own.address]}

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from fastzk.node.admin.counters import COUNTER, COUNTERS, GAUGE, NEVER, OWN_COUNTERS, TEXT
 from fastzk.node.admin.four_letter_words import FULL_VERSION, NodeFacts
 from fastzk.node.admin.processes import Usage
-from fastzk.node.http.command_fields import members
+from fastzk.node.admin.zk_config_text import members_of
 from fastzk.version import VERSION
 
 KIND = "text/plain; version=0.0.4; charset=utf-8"
@@ -91,7 +91,7 @@ def _state(facts: NodeFacts) -> Iterator[Family]:
     yield _gauge("leader_id", "the node that leads; 0: none is known", Sample(facts.engine["leader_id"]))
     yield _gauge("epoch", "how often a leader was elected, ever", Sample(facts.engine["epoch"]))
     yield _gauge("applied_index", "writes applied, since the ensemble was founded", Sample(facts.arena["applied_index"]))
-    others = [each for each in members(facts) if each.node_id != facts.node_id]
+    others = [each for each in members_of(facts.membership) if each.node_id != facts.node_id]
     if others:
         heard = (
             Sample(int(each.node_id in facts.heard), labels=[("member", str(each.node_id)), ("address", each.address)])

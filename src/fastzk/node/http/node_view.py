@@ -27,9 +27,8 @@ from fastzk.node.admin.gathering import Gathering
 from fastzk.node.admin.node_status import NodeStatus, monotonic_ms
 from fastzk.node.admin.processes import Usage, usages
 from fastzk.node.admin.queries import SERVING, Answer, Queries
-from fastzk.node.admin.zk_config_text import config_lines, members_text
+from fastzk.node.admin.zk_config_text import config_lines, first_members_text
 from fastzk.node.engine.worker_links import MODES
-from fastzk.state.members import Members
 
 FRESH_S = 0.2
 HTTP_LISTS_MAX = 2
@@ -46,10 +45,14 @@ class NodeView:
     def __init__(self, config: NodeConfig, arena: Arena, *, stats_fd: int, run_fd: int) -> None:
         self.node_id = config.node_id
         self.data_dir = str(config.data_dir.resolve())
-        self._first_members = members_text(Members.from_peers(config.peers, config.observers), {}) if config.peers else ""
         self._stats = StatsPage(stats_fd)
         self._status = NodeStatus(
-            arena, self._stats, data_dir=self.data_dir, conf=config_lines(config), voter_count=len(config.voters)
+            arena,
+            self._stats,
+            data_dir=self.data_dir,
+            conf=config_lines(config),
+            voter_count=len(config.voters),
+            first_members=first_members_text(config),
         )
         self._asks = Queries(run_fd, "admin")
         self._workers = [f"worker{place + 1}" for place in range(config.workers)]
@@ -85,8 +88,7 @@ class NodeView:
         is_serving, is_read_only = (any(said) for said in zip(*self._said, strict=True)) if self._said else (False, False)
         facts = self._status.facts(word, mode, is_serving=is_serving, is_read_only=is_read_only)
         descriptors = max((usage.descriptors for usage in self.usages.values()), default=facts.open_descriptors)
-        # Before an ensemble is founded its members are those that the configuration names.
-        return replace(facts, open_descriptors=descriptors, membership=facts.membership or self._first_members)
+        return replace(facts, open_descriptors=descriptors)
 
     async def _ask_workers(self) -> list[tuple[bool, bool]]:
         said = []

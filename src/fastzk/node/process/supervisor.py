@@ -27,7 +27,7 @@ from types import FrameType
 from fastzk import limits
 from fastzk.config import Address, ConfigError, NodeConfig
 from fastzk.node.admin.counter_page import STATS_BYTES
-from fastzk.node.admin.zk_config_text import config_lines
+from fastzk.node.admin.zk_config_text import config_lines, first_members_text
 from fastzk.node.engine.divergence import Diverged
 from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
@@ -345,6 +345,7 @@ class Supervisor:
                 words=sorted(config.words),
                 conf=config_lines(config),
                 voter_count=len(config.voters),
+                first_members=first_members_text(config),
                 tls_fds=self._fds("tls"),
                 tls=config.tls,
                 connections_per_address_max=config.connections_per_address_max,

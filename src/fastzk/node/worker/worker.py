@@ -91,6 +91,7 @@ class WorkerConfig:
     words: Sequence[str] = tuple(defs.WORDS)
     conf: Sequence[Sequence[object]] = ()  # what the word conf tells, in its order
     voter_count: int = 1
+    first_members: str = ""  # as /zookeeper/config has them, until it does
     tls_fds: Sequence[int] = ()  # as tcp_fds, for clients of both protocols inside TLS
     tls: TlsConfig | None = None
     connections_per_address_max: int = 0
@@ -307,6 +308,7 @@ class Worker:
             data_dir=config.data_dir,
             conf=[(str(key), value) for key, value in config.conf],
             voter_count=config.voter_count,
+            first_members=config.first_members,
             role=lambda: self._status[3] if self._status else 0,
             is_read_only=lambda: self._server.is_read_only,
         )
