@@ -55,6 +55,14 @@ def test_a_name_is_listened_on_at_all_its_addresses() -> None:
         listen_all(Address("localhost", PORT), "--zk", lambda host, port: names("0.0.0.0"))
 
 
+@pytest.mark.parametrize(("name", "is_told"), [("zk1", True), ("localhost", False), ("127.0.1.1", False)])
+def test_a_name_that_leads_only_to_loopback_is_told(caplog: pytest.LogCaptureFixture, name: str, is_told: bool) -> None:
+    """Debian's installer writes a machine's own name into /etc/hosts as 127.0.1.1."""
+    (listener,) = listen_all(Address(name, PORT), "--peers: node 1:", lambda host, port: names("127.0.1.1", "192.0.2.1"))
+    listener.close()
+    assert (f"{name}:{PORT}: here this name means 127.0.1.1, which no other machine reaches" in caplog.text) == is_told
+
+
 def test_a_name_that_is_not_known_yet_is_waited_for(caplog: pytest.LogCaptureFixture) -> None:
     asked: list[str] = []
     pauses: list[float] = []
@@ -68,7 +76,7 @@ def test_a_name_that_is_not_known_yet_is_waited_for(caplog: pytest.LogCaptureFix
     (listener,) = listen_all(Address("zk-0.zk", PORT), "--zk", resolver, pauses.append)
     listener.close()
     assert len(pauses) == 999
-    assert [record.getMessage() for record in caplog.records] == [
+    assert [record.getMessage() for record in caplog.records if "here this name means" not in record.getMessage()] == [
         f"--zk zk-0.zk:{PORT}: nobody knows this name, so the node waits until somebody does (Name or service not known)"
     ] * 2, "once, then seldom"
 

@@ -50,6 +50,10 @@ def listen_all(
                 raise
     if not listeners:
         raise fault
+    hosts = [str(listener.getsockname()[0]) for listener in listeners]
+    if not address.is_loopback and all(Address(host, address.port).is_loopback for host in hosts):
+        what = "%s %s: here this name means %s, which no other machine reaches: if one is to, put the real address into /etc/hosts"
+        logger.warning(what, option, address, " and ".join(hosts))
     return listeners
 
 
