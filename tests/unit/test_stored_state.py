@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from fastzk.cli.connection import Connection
+from fastzk.cli.files import replacing
 from fastzk.cli.places import Place
 from fastzk.cli.program import run_line
 from fastzk.cli.stored import StoredConnection
@@ -141,3 +142,11 @@ def test_commands_look_into_a_directory_tell_its_damage_and_change_nothing(
     assert "--to HOST:PORT,... says where TARGET is" in capfd.readouterr().err
     assert run_line(connection, f"backup {path} {tmp_path}/backups/") == 2
     assert "names a directory" in capfd.readouterr().err
+
+
+def test_a_backup_that_finds_no_room_names_its_file_and_leaves_the_one_before(tmp_path: Path) -> None:
+    path, file = make_directory(tmp_path / "data"), tmp_path / "today"
+    file.write_text("yesterday's")
+    with pytest.raises(OSError, match=f"No space left on device: '{file}'"), replacing(file), open("/dev/full", "wb", 0) as full:
+        write_backup(str(path), full)
+    assert file.read_text() == "yesterday's"

@@ -1,5 +1,6 @@
 """Files that are written as a whole, or not at all, and that nobody reads but their owner."""
 
+import errno
 import os
 import tempfile
 from collections.abc import Iterator
@@ -27,5 +28,9 @@ def replacing(path: Path) -> Iterator[IO[str]]:
         with open(descriptor, "w", encoding="utf-8") as file:
             yield file
         new.replace(path)
+    except OSError as error:
+        if error.filename is None and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+            raise OSError(error.errno, error.strerror, str(path)) from error
+        raise
     finally:
         new.unlink(missing_ok=True)
