@@ -4,6 +4,7 @@ themselves, and nobody believes in a lock that is gone.
 Method: the pages docs/backup.md and docs/recovery.md, command by command, on real nodes with clients that stay."""
 
 import contextlib
+import re
 import shutil
 import subprocess
 import threading
@@ -164,8 +165,13 @@ def test_a_node_that_was_not_restored_keeps_the_others_from_beginning_without_th
         cut_off = subprocess.run([PROGRAM, "restore", "-", *first.command[1:]], input=data[:-1], capture_output=True)
         assert (cut_off.returncode, b"standard input: offset" in cut_off.stderr, first.data_dir.exists()) == (1, True, False)
         restore(first)
-        for node in three.nodes:
-            node.start()
+        first.start()
+        waits = "node 1 waits for 2, 3: the first start of an ensemble needs all its nodes, once\n"
+        wait_for(lambda: waits in first.log_tail(), 30, "it to say for whom it waits")
+        told = fastzk(tmp_path, "status", first.zk_host, code=1).stdout
+        assert re.search(r"3 of 3 voters must be there: nothing is heard of node 2 at \S+, node 3 at \S+$", told, re.MULTILINE)
+        second.start()
+        forgotten.start()
         assert (second.wait_end(), forgotten.wait_end()) == (2, 2)
         assert f"and this node with nothing: empty {forgotten.data_dir}, `fastzk restore`" in forgotten.log_tail()
         assert first.mode() == ""

@@ -63,3 +63,14 @@ def test_a_leader_that_is_gone_is_not_said_to_be_heard(log: pytest.LogCaptureFix
     world.run_for(5)
     (line,) = said_by(mute, log)
     assert "waits for a leader" in line
+
+
+def test_a_node_that_falls_behind_since_it_is_not_heard_is_not_called_slow(log: pytest.LogCaptureFixture) -> None:
+    world = Calm()
+    leader, (mute, other) = world.leader_host(), world.followers()
+    for host in (leader, other):
+        world.block(mute.node_id, host.node_id, 600_000_000)
+    world.write(seconds=30, rate=10)
+    first, second = said_by(mute, log)
+    assert "is not heard by it" in first
+    assert second.endswith("s old; its leader does not hear it")

@@ -13,6 +13,7 @@ from fastzk.node.http.health import STILL_S_MAX, live, ready
 MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) + "server.4=zk4:2881:0:observer\nversion=0"
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
+CONNECT = "can it connect to the other nodes?"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
 NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or have lost data"
 
@@ -24,6 +25,7 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({}, 1, 7, "the engine has stood still for 7 s"),
         ({}, 0, 0, "no worker answers; they are started anew when they have ended"),
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
+        ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
         ({"heard_first": NODE_3 | NODE_4}, 1, 0, "no leader is known; an election is under way"),
         ({"heard_first": NODE_2 | NODE_3, "heard_unsound": 1}, 1, 0, "no leader is known; an election is under way"),
         (
@@ -72,11 +74,13 @@ def test_no_election_is_promised_that_needs_a_node_without_a_vote(engine: dict[s
 
 
 def test_an_ensemble_that_was_never_there_waits_for_all_its_voters() -> None:
-    new = dataclasses.replace(LOOKING, zxid=0, engine=LOOKING.engine | {"heard_first": NODE_2})
+    new = dataclasses.replace(LOOKING, zxid=0, engine=LOOKING.engine | {"heard_first": NODE_2, "founding": 1})
     missing = "and 3 of 3 voters must be there: nothing is heard of node 3 at zk3:2881"
     assert ready(new, 1, 0)[1].endswith(f"{missing}; or it is to be added: `fastzk reconfig -add 1=zk1:2881`")
     watcher = dataclasses.replace(new, conf=[("serverId", 4)])
     assert ready(watcher, 1, 0)[1].endswith("`fastzk reconfig -add 4=zk4:2881:observer`")
+    restored = dataclasses.replace(new, zxid=7, engine=new.engine | {"rejoining": 1, "heard_unsound": 1})
+    assert ready(restored, 1, 0)[1].endswith(missing)
 
 
 def test_who_was_removed_is_told_so_and_not_of_an_election() -> None:

@@ -86,6 +86,9 @@ class EngineStatus:
         certificate_days: int = 0,
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
+        *,
+        is_founding: bool = False,
+        is_unheard: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
         did not count when they were."""
@@ -101,6 +104,8 @@ class EngineStatus:
             "leader_id": peer.leader_id or 0,
             "epoch": peer.epoch,
             "heard_unsound": len([each for each in unsound if each in heard and peer.membership.has_voter(each)]),
+            "founding": int(is_founding),
+            "unheard": int(is_unheard),
             "searches": self._elections.searches,
             "elections": self._elections.elections,
             "election_ms_total": self._elections.elections_ms,

@@ -14,6 +14,8 @@ def why_not_serving(facts: NodeFacts) -> str:
         return "it reads its snapshot and its log"
     if facts.engine["disk_full"]:
         return "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
+    if facts.engine["leader_id"] and facts.engine["unheard"]:
+        return f"it hears its leader, node {facts.engine['leader_id']}, and is not heard by it: can it connect to the other nodes?"
     if facts.is_rejoining:
         return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
     if facts.engine["leader_id"]:
@@ -24,10 +26,11 @@ def why_not_serving(facts: NodeFacts) -> str:
         return f"it is no member of its ensemble (nodes {every}): end it, or add it again by reconfig"
     voters = [each for each in known if not each.is_observer]
     missing = [each for each in voters if each.node_id not in (facts.node_id, *facts.heard)]
-    needed = len(voters) // 2 + 1 if facts.zxid else len(voters)  # all of them found the ensemble
+    is_founded = not facts.engine["founding"]
+    needed = len(voters) // 2 + 1 if is_founded else len(voters)
     is_voter = facts.node_id in {each.node_id for each in voters}
-    is_unsound = bool(is_voter and facts.zxid and facts.engine["rejoining"])
-    others_unsound = facts.engine["heard_unsound"] if facts.zxid else 0  # founders do not count yet, and need not
+    is_unsound = bool(is_voter and is_founded and facts.engine["rejoining"])
+    others_unsound = facts.engine["heard_unsound"] if is_founded else 0  # founders do not count yet, and need not
     if len(voters) - len(missing) - is_unsound - others_unsound >= needed:
         return "no leader is known; an election is under way"
     reasons = []
@@ -38,7 +41,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     if others_unsound:
         reasons.append(f"no vote comes from {others_unsound} of those that are heard: they are new or have lost data")
     more = "; who only reads is served" if facts.is_read_only else ""
-    if not facts.zxid:  # who is no member yet is not answered by those that run
+    if not is_founded and not facts.zxid:  # who is no member yet is not answered by those that run
         own = next(each for each in known if each.node_id == facts.node_id)
         more += f"; or it is to be added: `{add_command(own.node_id, own.address, own.is_observer)}`"
     return f"no leader is known, and {needed} of {len(voters)} voters must be there: {'; '.join(reasons)}{more}"

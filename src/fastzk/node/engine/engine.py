@@ -247,7 +247,17 @@ class Engine:
     def _publish(self) -> None:
         core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
         unsound = core.rejoining.unsound()
-        self._tells.publish(core.peer, heard, _monotonic_ms(), self._upgrade, days, core.writer.lacks_room, unsound)
+        self._tells.publish(
+            core.peer,
+            heard,
+            _monotonic_ms(),
+            self._upgrade,
+            days,
+            core.writer.lacks_room,
+            unsound,
+            is_founding=core.rejoining.is_new,
+            is_unheard=core.worker_updates.is_unheard,
+        )
         self._has_said_sound = core.peer.is_sound
 
     def _is_serving(self) -> bool:

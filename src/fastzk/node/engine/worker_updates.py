@@ -56,6 +56,11 @@ class WorkerUpdates:
         self._has_served = False
         machine.set_terse(True)
 
+    @property
+    def is_unheard(self) -> bool:
+        """Whether this node's leader says that it does not hear it."""
+        return self._serving_state.is_unheard
+
     def lose(self) -> None:
         """Writes may have been lost."""
         self._is_round_due = True
@@ -162,13 +167,14 @@ class WorkerUpdates:
         self._has_said_late = self._serving_state.is_late
         node_id = self._config.node_id
         if self._serving_state.is_late:
+            slow = "its disk, its link or its processor is slower than the others'"
             logger.warning(
-                "node %d serves nobody until it has caught up: what it has applied (%d of %d) is %.1f s old; its disk, its link or "
-                "its processor is slower than the others'",
+                "node %d serves nobody until it has caught up: what it has applied (%d of %d) is %.1f s old; %s",
                 node_id,
                 self._machine.applied_index,
                 self._serving_state.heard_committed_index,
                 self._serving_state.age_ms(now_ms) / 1000,
+                "its leader does not hear it" if self.is_unheard else slow,
             )
         else:
             logger.info("node %d has caught up", node_id)
@@ -195,9 +201,11 @@ class WorkerUpdates:
             logger.warning("node %d is no member of its ensemble (nodes %s): end it, or add it again by reconfig", node_id, every)
         elif self._rejoining.is_new:
             missing = ", ".join(map(str, self._rejoining.missing())) or "what the others have seen"
-            text = "node %d waits for %s: the first start of an ensemble needs all its nodes, once; or it is to be added: %s"
-            address = self._config.peers.get(node_id, "HOST:PORT")
-            logger.warning(text, node_id, missing, add_command(node_id, address, node_id in self._config.observers))
+            command = add_command(node_id, self._config.peers.get(node_id, "HOST:PORT"), node_id in self._config.observers)
+            more = "" if self._rejoining.soundness.base_index else f"; or it is to be added: {command}"  # not with a backup
+            logger.warning(
+                "node %d waits for %s: the first start of an ensemble needs all its nodes, once%s", node_id, missing, more
+            )
         elif self._serving_state.is_unheard and leader_id:
             logger.warning(
                 "node %d hears its leader, node %d, and is not heard by it: can it connect to the other nodes?", node_id, leader_id
