@@ -11,6 +11,7 @@ from fastzk.storage.disk import RealDisk
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from fastzk.wire.records import Create, Exists, GetData
+from support.command import fastzk
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -37,6 +38,7 @@ def test_reads_go_on_for_those_who_asked_for_no_more(tmp_path: Path) -> None:
         told = four_letter_word(survivor.zk, "srvr")
         assert "READ-ONLY mode; serving only read-only clients\n" in told
         assert "Mode: read-only\n" in told
+        assert "read-only" in fastzk(tmp_path, "status", "--wait", "0.1", survivor.zk_host, code=1).stdout, "nobody can write"
         with RawClient(survivor.zk) as client, pytest.raises((EOFError, ConnectionError)):
             client.connect(10_000)
         with RawClient(survivor.zk) as client:

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 ANSWER_S_MAX = 2.0
 ANSWER_BYTES_MAX = 65536
 EVERY_S = 1.0
-SERVING = ("leader", "follower", "standalone", "observer", "read-only")
+READ_ONLY = "read-only"
+SERVING = ("leader", "follower", "standalone", "observer", READ_ONLY)
 # Of Node.upgrade: a former version can come back; none can; the node is of one that knows no end of an upgrade.
 OPEN, ENDED, FORMER = "open", "ended", "former"
 
@@ -62,7 +63,8 @@ class Node(NamedTuple):
 def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) -> int:
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
-    Gives 1 when one does not serve, has a full disk, or is rejoining: it has lost data, and does not count for a majority yet."""
+    Gives 1 when one does not serve or only reads, has a full disk, or is rejoining: it has lost data, and does not
+    count for a majority yet."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -103,17 +105,41 @@ def _tell_unasked(connection: Connection, asked: int) -> None:
         click.echo(f"fastzk: of {members} members {asked} were asked; the others {why}: `fastzk config` has all", err=True)
 
 
-def unknown_voters(config: str) -> list[Node]:
+def unknown_voters(config: str, tls_named: Sequence[Address] | None = None) -> list[Node]:
     """Those of which /zookeeper/config names no port cannot be asked, and must not be counted on.
 
-    A leader of a former version takes the ports of one that is down out of it."""
+    A leader of a former version takes the ports of one that is down out of it.  tls_named: they are asked inside TLS, where
+    the operator has named these."""
+    if tls_named is not None:
+        voters, ports = re.findall(r"^server\.(\d+)=[^;\s]+:participant\b", config, re.MULTILINE), tls_ports(config, tls_named)
+        fault = "names no port inside TLS, so it cannot be asked: name all by `fastzk status HOST:PORT...`"
+        return [Node(f"node {each}", fault=fault) for each in voters if each not in ports]
     unnamed = re.findall(r"^server\.(\d+)=\S+:participant$", config, re.MULTILINE)
     fault = "names no port for clients that others reach: is it down?  If not, ask all by `fastzk status HOST:PORT...`"
     return [Node(f"node {each}", fault=fault) for each in unnamed if not re.search(rf"^#\w+\.{each}=", config, re.MULTILINE)]
 
 
+def tls_ports(config: str, named: Sequence[Address]) -> dict[str, Address]:
+    """Where members are reached inside TLS, by their numbers.
+
+    Those of a former version do not say: they have the one of the `named` addresses that is on their host."""
+    lines = re.findall(r"^(#tls\.(\d+)=\S+)$", config, re.MULTILINE)
+    ports = {number: address for line, number in lines for address in tls_members_in(line)}
+    told = {each.folded for each in ports.values()}
+    spare = [each for each in named if each.folded not in told]
+    for number, host in re.findall(r"^server\.(\d+)=\[?([^;\s\]]+)\]?:\d+:\d+:", config, re.MULTILINE):
+        on_host = [each for each in spare if each.folded == Address(host, each.port).folded]
+        if on_host and number not in ports:
+            ports[number] = on_host[0]
+            spare.remove(on_host[0])
+    return dict(sorted(ports.items(), key=lambda item: int(item[0])))
+
+
 def _serve(nodes: Sequence[Node]) -> bool:
-    return all(node.role in SERVING and not node.is_rejoining and not node.is_disk_full for node in nodes)
+    """Whether all take writes, and count."""
+    return all(
+        node.role in SERVING and node.role != READ_ONLY and not node.is_rejoining and not node.is_disk_full for node in nodes
+    )
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
@@ -125,7 +151,8 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
             asked = _asked(connection, addresses, is_told=is_told)
             nodes = _look(connection, asked)
             if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
-                nodes += unknown_voters(connection.client.get_config()[0].decode())
+                tls_named = connection.place.hosts()[0] if connection.place.is_tls else None
+                nodes += unknown_voters(connection.client.get_config()[0].decode(), tls_named)
             # Members that have just begun do not say yet that there are others.
             if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes
@@ -163,8 +190,10 @@ def _members(connection: Connection) -> list[str]:
     Raises click.ClickException when there are others, and they are not reached as this one is: what this one says of itself is
     not how they are."""
     config = connection.client.get_config()[0].decode()
-    is_tls = connection.place.is_tls
-    found = [str(each) for each in (tls_members_in(config) if is_tls else members_in(config, is_native=False))]
+    ports = (
+        tls_ports(config, connection.place.hosts()[0]).values() if connection.place.is_tls else members_in(config, is_native=False)
+    )
+    found = [str(each) for each in ports]
     for line in () if found else config.splitlines():
         if line.startswith("server.") and ";" in line:
             peer, _, listens = line.partition("=")[2].partition(";")
