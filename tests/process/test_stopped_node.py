@@ -16,6 +16,7 @@ from fastzk import limits
 from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
 from fastzk.wire.records import Create, GetData, SetData, Sync
+from support.command import fastzk
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -63,3 +64,14 @@ def test_what_a_stopped_node_knew_is_not_told_when_it_wakes_up(disk: Path, is_cu
         finally:
             if is_cut_off:
                 tell(others, signal.SIGCONT)
+
+
+def test_status_names_an_engine_that_stands_still(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path) as one:
+        node = one.node(1)
+        os.kill(node.engine_pid(), signal.SIGSTOP)
+        try:
+            wait_for(lambda: node.mode() == "", 30, "its worker to see it")
+            assert "its engine stands still" in fastzk(tmp_path, "status", node.zk_host, code=1).stdout
+        finally:
+            os.kill(node.engine_pid(), signal.SIGCONT)

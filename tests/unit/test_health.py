@@ -26,6 +26,7 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({}, 0, 0, "no worker answers; they are started anew when they have ended"),
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
         ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
+        ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),
         ({"heard_first": NODE_3 | NODE_4}, 1, 0, "no leader is known; an election is under way"),
         ({"heard_first": NODE_2 | NODE_3, "heard_unsound": 1}, 1, 0, "no leader is known; an election is under way"),
         (
@@ -79,6 +80,8 @@ def test_an_ensemble_that_was_never_there_waits_for_all_its_voters() -> None:
     assert ready(new, 1, 0)[1].endswith(f"{missing}; or it is to be added: `fastzk reconfig -add 1=zk1:2881`")
     watcher = dataclasses.replace(new, conf=[("serverId", 4)])
     assert ready(watcher, 1, 0)[1].endswith("`fastzk reconfig -add 4=zk4:2881:observer`")
+    known = dataclasses.replace(new, engine=new.engine | {"heard_first": NODE_2 | NODE_3})
+    assert ready(known, 1, 0)[1].endswith("not begun with this one; or it is to be added: `fastzk reconfig -add 1=zk1:2881`")
     restored = dataclasses.replace(new, zxid=7, engine=new.engine | {"rejoining": 1, "heard_unsound": 1})
     assert ready(restored, 1, 0)[1].endswith(missing)
 

@@ -65,6 +65,7 @@ _SHARED = (
         for name, n in HEARD.items()
     ),
     Counter(ENGINE, "heard_unsound", GAUGE, "", "the voters among them that do not count yet", mntr=NEVER),
+    Counter(ENGINE, "outside", GAUGE, "", "1 while its log, applied or not, has it as no member", mntr=NEVER),
     Counter(ENGINE, "founding", GAUGE, "", "1 while it waits for all voters, as at the first start of an ensemble", mntr=NEVER),
     Counter(ENGINE, "unheard", GAUGE, "", "1 while its leader says that it does not hear it", mntr=NEVER),
     Counter(ENGINE, "searches", COUNTER, "", "times that no leader was known", "looking_count", mntr=NEVER),

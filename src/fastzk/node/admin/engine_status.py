@@ -43,6 +43,7 @@ class EngineStatus:
         self._proposals = self._bytes_last = self._bytes_min = self._bytes_max = 0
         self._proposals_waited = self._syncs = self._syncs_ns = 0
         self._elections = ElectionCounts()
+        self._node_id = setup.config.node_id
         self._has_peers = bool(setup.config.peers)
         self._memory_limit = memory_of(setup.config).limit
         self._request_bytes_max = setup.config.request_bytes_max
@@ -104,6 +105,7 @@ class EngineStatus:
             "leader_id": peer.leader_id or 0,
             "epoch": peer.epoch,
             "heard_unsound": len([each for each in unsound if each in heard and peer.membership.has_voter(each)]),
+            "outside": int(self._node_id not in peer.membership.ids),
             "founding": int(is_founding),
             "unheard": int(is_unheard),
             "searches": self._elections.searches,

@@ -7,6 +7,8 @@ from __future__ import annotations
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.zk_config_text import add_command, members_of
 
+ENGINE_STILL = "its engine stands still: was it stopped, or swapped out?"
+
 
 def why_not_serving(facts: NodeFacts) -> str:
     """What is missing, as far as its engine has said."""
@@ -24,6 +26,8 @@ def why_not_serving(facts: NodeFacts) -> str:
     if known and facts.node_id not in {each.node_id for each in known}:
         every = ", ".join(str(each.node_id) for each in known)
         return f"it is no member of its ensemble (nodes {every}): end it, or add it again by reconfig"
+    if facts.engine["outside"] and not facts.engine["founding"]:  # it has started since, and applies nothing without a leader
+        return "it is no member of its ensemble: end it, or add it again by reconfig"
     voters = [each for each in known if not each.is_observer]
     missing = [each for each in voters if each.node_id not in (facts.node_id, *facts.heard)]
     is_founded = not facts.engine["founding"]
@@ -31,7 +35,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     is_voter = facts.node_id in {each.node_id for each in voters}
     is_unsound = bool(is_voter and is_founded and facts.engine["rejoining"])
     others_unsound = facts.engine["heard_unsound"] if is_founded else 0  # founders do not count yet, and need not
-    if len(voters) - len(missing) - is_unsound - others_unsound >= needed:
+    if is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed:
         return "no leader is known; an election is under way"
     reasons = []
     if missing:
@@ -40,6 +44,8 @@ def why_not_serving(facts: NodeFacts) -> str:
         reasons.append("this one has no vote, since it is new or has lost data")
     if others_unsound:
         reasons.append(f"no vote comes from {others_unsound} of those that are heard: they are new or have lost data")
+    if not reasons:
+        reasons.append("they have not begun with this one")
     more = "; who only reads is served" if facts.is_read_only else ""
     if not is_founded and not facts.zxid:  # who is no member yet is not answered by those that run
         own = next(each for each in known if each.node_id == facts.node_id)

@@ -15,7 +15,7 @@ from fastzk.node.admin import queries
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.node_status import NodeStatus, monotonic_ms
-from fastzk.node.admin.not_serving import why_not_serving
+from fastzk.node.admin.not_serving import ENGINE_STILL, why_not_serving
 from fastzk.node.engine.worker_links import MODES
 from fastzk.node.worker.listing import connections_listed, paths_packed, watches_packed
 from fastzk.node.worker.serve import Server
@@ -36,11 +36,13 @@ class WorkerStatus:
         first_members: str = "",
         role: Callable[[], int],
         is_read_only: Callable[[], bool],
+        is_engine_still: Callable[[], bool] = lambda: False,
     ) -> None:
         self._server = server
         self._node = NodeStatus(arena, stats, data_dir=data_dir, conf=conf, voter_count=voter_count, first_members=first_members)
         self._role = role
         self._is_read_only = is_read_only
+        self._is_engine_still = is_engine_still
 
     def facts(self, word: bytes) -> NodeFacts:
         """What the node is like now, as far as the answer to a word tells it."""
@@ -48,8 +50,9 @@ class WorkerStatus:
         facts = self._node.facts(word, mode, is_serving=self._server.is_serving, is_read_only=self._is_read_only())
         if word != b"envi" or facts.is_serving:
             return facts
+        reason = ENGINE_STILL if self._is_engine_still() else why_not_serving(facts)
         # What srvr answers then must stay ZooKeeper's one line, which tools look for.
-        return replace(facts, environment={**facts.environment, NOT_SERVING_KEY: why_not_serving(facts)})
+        return replace(facts, environment={**facts.environment, NOT_SERVING_KEY: reason})
 
     def do(self, what: str) -> Iterator[bytes]:
         """Tells, or does, what another worker or a word asks for (queries.py), piece by piece; nothing for others."""

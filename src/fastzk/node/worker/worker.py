@@ -311,6 +311,7 @@ class Worker:
             first_members=config.first_members,
             role=lambda: self._status[3] if self._status else 0,
             is_read_only=lambda: self._server.is_read_only,
+            is_engine_still=lambda: self._is_engine_still,
         )
         others = [_name(place) for place in range(config.places) if place != config.stats_slot]
         self._desk = Dispatcher(self._server, self._asks, others, config.words, facts.facts, facts.do)
