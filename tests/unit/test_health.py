@@ -109,3 +109,8 @@ def test_who_serves_readers_alone_is_not_ready() -> None:
 def test_a_node_lives_until_its_engine_has_stood_still_for_long() -> None:
     assert live(STILL_S_MAX) == (200, "live")
     assert live(STILL_S_MAX + 1) == (503, f"not live: the engine has stood still for {STILL_S_MAX + 1} s")
+
+
+def test_a_new_node_that_stands_alone_has_no_members_to_wait_for() -> None:
+    alone = dataclasses.replace(LOOKING, zxid=0, membership="", engine=LOOKING.engine | {"founding": 1})
+    assert ready(alone, 1, 0) == (503, "not ready: no leader is known; an election is under way")

@@ -35,7 +35,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     is_voter = facts.node_id in {each.node_id for each in voters}
     is_unsound = bool(is_voter and is_founded and facts.engine["rejoining"])
     others_unsound = facts.engine["heard_unsound"] if is_founded else 0  # founders do not count yet, and need not
-    if is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed:
+    if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
         return "no leader is known; an election is under way"
     reasons = []
     if missing:
