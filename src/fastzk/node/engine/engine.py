@@ -178,6 +178,7 @@ class Engine:
         )
         for note in core.notes:
             logger.warning("%s", note)
+        self._publish()  # before any worker serves: they see by these numbers that it stands still, once there are any
         gc.freeze()  # what is there by now stays: a full collection that went through it would stop all writes for milliseconds
         try:
             while not self._is_ending:
