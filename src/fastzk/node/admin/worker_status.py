@@ -9,10 +9,8 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
-from fastzk._core.memory.arena import Arena
 from fastzk.defs import NOT_SERVING_KEY
 from fastzk.node.admin import queries
-from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.node_status import NodeStatus, monotonic_ms
 from fastzk.node.admin.not_serving import ENGINE_STILL, why_not_serving
@@ -27,19 +25,14 @@ class WorkerStatus:
     def __init__(
         self,
         server: Server,
-        arena: Arena,
-        stats: StatsPage,
+        node: NodeStatus,
         *,
-        data_dir: str,
-        conf: list[tuple[str, object]],
-        voter_count: int,
-        first_members: str = "",
         role: Callable[[], int],
         is_read_only: Callable[[], bool],
-        is_engine_still: Callable[[], bool] = lambda: False,
+        is_engine_still: Callable[[], bool],
     ) -> None:
         self._server = server
-        self._node = NodeStatus(arena, stats, data_dir=data_dir, conf=conf, voter_count=voter_count, first_members=first_members)
+        self._node = node
         self._role = role
         self._is_read_only = is_read_only
         self._is_engine_still = is_engine_still

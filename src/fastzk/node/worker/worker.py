@@ -30,6 +30,7 @@ from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.dispatcher import Dispatcher
+from fastzk.node.admin.node_status import NodeStatus
 from fastzk.node.admin.queries import Queries
 from fastzk.node.admin.worker_status import WorkerStatus
 from fastzk.node.engine.worker_links import HELLO, LINK, READ_ONLY, SERVING, TOUCH, WELCOME
@@ -301,14 +302,17 @@ class Worker:
         if config.run_fd >= 0:
             self._asks = Queries(config.run_fd, _name(config.stats_slot))
             self._wakers.register(self._asks, select.EPOLLIN)
-        facts = WorkerStatus(
-            self._server,
+        node = NodeStatus(
             self._arena,
             self._stats,
             data_dir=config.data_dir,
             conf=[(str(key), value) for key, value in config.conf],
             voter_count=config.voter_count,
             first_members=config.first_members,
+        )
+        facts = WorkerStatus(
+            self._server,
+            node,
             role=lambda: self._status[3] if self._status else 0,
             is_read_only=lambda: self._server.is_read_only,
             is_engine_still=lambda: self._is_engine_still,
