@@ -100,4 +100,4 @@ def test_status_tells_of_a_member_that_has_never_run(ensemble: GrowingEnsemble, 
     me = {"FASTZK_SERVERS": ensemble.native_hosts, "FASTZK_AUTH": f"digest:{SUPER}"}
     assert "were asked" not in fastzk(tmp_path, "status", "--wait", "30", **me).stderr
     fastzk(tmp_path, "reconfig", "-add", f"9=127.0.0.1:{free_ports(1)[0]}:0:observer", **me)
-    assert "as before their first start" in fastzk(tmp_path, "status", **me).stderr
+    assert "as before their first start: node 9\n" in fastzk(tmp_path, "status", **me).stderr

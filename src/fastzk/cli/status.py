@@ -8,7 +8,6 @@ Without a quorum nobody tells who the members are: then those are asked that -s 
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
 How far an upgrade is, and whether disks are full, they have from `mntr`; why a node does not serve, from `envi`."""
 
-import re
 import socket
 import time
 from collections.abc import Mapping, Sequence
@@ -21,11 +20,12 @@ import click
 
 from fastzk.addresses import ZOOKEEPER_SCHEMES
 from fastzk.cli.connection import Connection, pass_connection
-from fastzk.client.hosts import Address, members_in, parse_hosts, tls_members_in
+from fastzk.client.hosts import Address, parse_hosts, tls_members_in
 from fastzk.defs import NOT_SERVING_KEY, TLS_PORT, ZOOKEEPER_PORT
 from fastzk.errors import ClientTimeoutError, ConnectionLoss
 
 if TYPE_CHECKING:
+    from fastzk.cli.member_ports import Ports
     from fastzk.client.tls import Tls
 
 ANSWER_S_MAX = 2.0
@@ -70,7 +70,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
-        _tell_unasked(connection, len(nodes))
+        _tell_unasked(connection)
     return 0 if is_whole else 1
 
 
@@ -98,41 +98,28 @@ class _NotToldYet(click.ClickException):
     """Members that have just begun say a moment later where their clients come in."""
 
 
-def _tell_unasked(connection: Connection, asked: int) -> None:
-    members = sum(line.startswith(b"server.") for line in connection.client.get_config()[0].splitlines())
-    if members > asked:
+def _tell_unasked(connection: Connection) -> None:
+    """Of observers; voters have a row."""
+    ports = _ports(connection)
+    if len(ports) > 1 and (unasked := [str(member.node_id) for member, port in ports.items() if port is None]):
         why = "name no such port for clients, as before their first start"
-        click.echo(f"fastzk: of {members} members {asked} were asked; the others {why}: `fastzk config` has all", err=True)
+        click.echo(f"fastzk: not all were asked, since some {why}: node {', '.join(unasked)}", err=True)
 
 
-def unknown_voters(config: str, tls_named: Sequence[Address] | None = None) -> list[Node]:
-    """Those of which /zookeeper/config names no port cannot be asked, and must not be counted on.
-
-    A leader of a former version takes the ports of one that is down out of it.  tls_named: they are asked inside TLS, where
-    the operator has named these."""
-    if tls_named is not None:
-        voters, ports = re.findall(r"^server\.(\d+)=[^;\s]+:participant\b", config, re.MULTILINE), tls_ports(config, tls_named)
+def unknown_voters(ports: "Ports", *, is_tls: bool) -> list[Node]:
+    """Rows for those that cannot be asked, and so must not be counted on."""
+    if is_tls:
         fault = "names no port inside TLS, so it cannot be asked: name all by `fastzk status HOST:PORT...`"
-        return [Node(f"node {each}", fault=fault) for each in voters if each not in ports]
-    unnamed = re.findall(r"^server\.(\d+)=\S+:participant$", config, re.MULTILINE)
-    fault = "names no port for clients that others reach: is it down?  If not, ask all by `fastzk status HOST:PORT...`"
-    return [Node(f"node {each}", fault=fault) for each in unnamed if not re.search(rf"^#\w+\.{each}=", config, re.MULTILINE)]
+    else:
+        fault = "names no port for clients that others reach: is it down?  If not, ask all by `fastzk status HOST:PORT...`"
+    return [Node(f"node {member.node_id}", fault=fault) for member, port in ports.items() if not (port or member.is_observer)]
 
 
-def tls_ports(config: str, named: Sequence[Address]) -> dict[str, Address]:
-    """Where members are reached inside TLS, by their numbers.
+def _ports(connection: Connection) -> "Ports":
+    from fastzk.cli.member_ports import clear_ports, tls_ports  # no other command waits for what it needs
 
-    Those of a former version do not say: they have the one of the `named` addresses that is on their host."""
-    lines = re.findall(r"^(#tls\.(\d+)=\S+)$", config, re.MULTILINE)
-    ports = {number: address for line, number in lines for address in tls_members_in(line)}
-    told = {each.folded for each in ports.values()}
-    spare = [each for each in named if each.folded not in told]
-    for number, host in re.findall(r"^server\.(\d+)=\[?([^;\s\]]+)\]?:\d+:\d+:", config, re.MULTILINE):
-        on_host = [each for each in spare if each.folded == Address(host, each.port).folded]
-        if on_host and number not in ports:
-            ports[number] = on_host[0]
-            spare.remove(on_host[0])
-    return dict(sorted(ports.items(), key=lambda item: int(item[0])))
+    config, place = connection.client.get_config()[0].decode(), connection.place
+    return tls_ports(config, place.hosts()[0]) if place.is_tls else clear_ports(config)
 
 
 def _serve(nodes: Sequence[Node]) -> bool:
@@ -151,8 +138,7 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
             asked = _asked(connection, addresses, is_told=is_told)
             nodes = _look(connection, asked)
             if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
-                tls_named = connection.place.hosts()[0] if connection.place.is_tls else None
-                nodes += unknown_voters(connection.client.get_config()[0].decode(), tls_named)
+                nodes += unknown_voters(_ports(connection), is_tls=connection.place.is_tls)
             # Members that have just begun do not say yet that there are others.
             if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes
@@ -176,34 +162,24 @@ def _asked(connection: Connection, named: Sequence[str], *, is_told: bool = Fals
     if place.is_zookeeper and not any(node.role in SERVING for node in _ask(connection, place.hosts()[0])):
         return place.hosts()[0]
     try:
-        members = _members(connection)
-        return parse_hosts(members, ZOOKEEPER_PORT)[0] if members else ()
+        return _members(connection)
     except (ClientTimeoutError, ConnectionLoss):
         if not is_told:
             click.echo("fastzk: no server tells who the members are, so only those that were named are asked", err=True)
         return place.hosts()[0]
 
 
-def _members(connection: Connection) -> list[str]:
-    """Where ZooKeeper's clients reach the members: server.1=host:port:port:participant;host:port
+def _members(connection: Connection) -> Sequence[Address]:
+    """Where ZooKeeper's clients reach the members.
 
     Raises click.ClickException when there are others, and they are not reached as this one is: what this one says of itself is
     not how they are."""
-    config = connection.client.get_config()[0].decode()
-    ports = (
-        tls_ports(config, connection.place.hosts()[0]).values() if connection.place.is_tls else members_in(config, is_native=False)
-    )
-    found = [str(each) for each in ports]
-    for line in () if found else config.splitlines():
-        if line.startswith("server.") and ";" in line:
-            peer, _, listens = line.partition("=")[2].partition(";")
-            host, _, port = listens.rpartition(":")
-            own = peer[: peer.index("]") + 1] if peer.startswith("[") else peer.partition(":")[0]
-            found.append(f"{own if host in ('', '0.0.0.0', '[::]') else host}:{port}")
+    ports = _ports(connection)
+    found = list(dict.fromkeys(port for port in ports.values() if port))
     if not found and connection.place.is_zookeeper:  # one that stands alone does not say
-        return [str(address) for address in connection.place.hosts()[0]]
-    if not found and sum(line.startswith("server.") for line in config.splitlines()) > 1:
-        inside = ",".join(map(str, tls_members_in(config)))
+        return connection.place.hosts()[0]
+    if not found and len(ports) > 1:
+        inside = ",".join(map(str, tls_members_in(connection.client.get_config()[0].decode())))
         if inside:
             raise click.ClickException(
                 f"the members are reached inside TLS alone: `fastzk -s {inside} --tls-ca FILE --tls-cert FILE --tls-key FILE`, "
