@@ -185,3 +185,22 @@ def test_a_node_that_was_not_restored_keeps_the_others_from_beginning_without_th
         assert fastzk(tmp_path, "-s", three.native_hosts, "get", "/kept").stdout == "kept"
     finally:
         three.__exit__(None, None, None)
+
+
+def test_what_is_taken_from_a_node_that_is_left_alone_is_told_as_old(ensemble: Ensemble, tmp_path: Path) -> None:
+    """Nobody writes, so its log holds nothing that is not committed: its files do not show it."""
+    alone, file = ensemble.leader(), tmp_path / "today"
+    fastzk(tmp_path, "-s", alone.native_host, "create", "/kept", "kept")
+    assert fastzk(tmp_path, "backup", str(alone.data_dir), str(file)).stderr == ""
+    for node in ensemble.nodes:
+        if node is not alone:
+            node.kill9()
+    wait_for(lambda: alone.mode() == "", 30, "it to see that it is alone")
+    file.unlink()
+    sockets = sorted((alone.data_dir / "run").iterdir())
+    for command, target in (("backup", file), ("export-zookeeper", tmp_path / "zookeeper")):
+        assert "the newest writes may be missing" in fastzk(tmp_path, command, str(alone.data_dir), str(target), code=1).stderr
+    assert fastzk(tmp_path, "--data-dir", str(file), "get", "/kept").stdout == "kept"
+    assert sorted((alone.data_dir / "run").iterdir()) == sockets
+    alone.kill9()
+    assert fastzk(tmp_path, "backup", str(alone.data_dir), str(file)).stderr == "", "who has ended a node knows it"

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from fastzk.storage.stored_state import StoredState
 
 COPY_BYTES = 1 << 20
+CUT_OFF = "fastzk: the node does not hear what is committed, so the newest writes may be missing; take those of another node"
 
 
 def _named_file(context: click.Context, parameter: click.Parameter, text: str) -> Path:
@@ -37,16 +38,18 @@ def _named_file(context: click.Context, parameter: click.Parameter, text: str) -
 @click.argument("data_dir", type=click.Path(exists=True, file_okay=False))
 @click.argument("file", type=click.Path(dir_okay=False), default="-", callback=_named_file)
 @pass_connection
-def backup(connection: Connection, data_dir: str, file: Path) -> None:
+def backup(connection: Connection, data_dir: str, file: Path) -> int:
     """Writes all that the node of DATA_DIR holds to FILE, whether it runs or not; only you can read that.
 
-    One that is there is replaced once all is written."""
+    One that is there is replaced once all is written.  Gives 1 when the node runs and is cut off: FILE has what it had last."""
+    from fastzk.node.admin.outside_query import says_it_does_not_serve
     from fastzk.storage.steady_file import SteadyFile
     from fastzk.storage.stored_state import write_backup
 
     # Meanwhile the tree is in memory twice.  Where that is too much, this is to end, and not the node.
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")
+    is_left_out = says_it_does_not_serve(data_dir)
     is_stream = str(file) == "-"
     if is_stream:
         if sys.stdout.isatty():
@@ -68,11 +71,10 @@ def backup(connection: Connection, data_dir: str, file: Path) -> None:
         click.echo(f"fastzk: {text}", err=True)
     else:
         connection.say({"file": str(file), "znodes": znodes, "zxid": zxid, "time_ms": time_ms}, f"{file}: {text}")
-    if state.is_cut_off:
-        click.echo(
-            "fastzk: the node does not hear what is committed, so its newest writes are not in it; take that of another node",
-            err=True,
-        )
+    if is_left_out or state.is_cut_off:
+        click.echo(CUT_OFF, err=True)
+        return 1
+    return 0
 
 
 @click.command(context_settings={"ignore_unknown_options": True})

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from fastzk.cli.backup import CUT_OFF
 from fastzk.cli.connection import Connection, pass_connection
 
 if TYPE_CHECKING:
@@ -29,13 +30,16 @@ JUTE_BYTES_STEP = 1 << 20
 @click.argument("directory", metavar="TARGET", type=click.Path(file_okay=False))
 @click.option("--restore", is_flag=True, help="Clients have gone on since: end all sessions, as `fastzk restore` does.")
 @pass_connection
-def export_zookeeper(connection: Connection, data: str, directory: str, restore: bool) -> None:
+def export_zookeeper(connection: Connection, data: str, directory: str, restore: bool) -> int:
     """Makes TARGET a data directory with which Apache ZooKeeper starts, 3.5 or later.
 
     SOURCE is the data directory of a node, whether it runs or not, or a backup.  From another machine:
     `ssh HOST fastzk backup DATA_DIR > FILE`, then export FILE.
 
-    Give each server of the new ensemble a copy of TARGET before the first one starts."""
+    Give each server of the new ensemble a copy of TARGET before the first one starts.
+
+    Gives 1 when the node runs and is cut off: TARGET has what it had last."""
+    from fastzk.node.admin.outside_query import says_it_does_not_serve
     from fastzk.storage.data_directory import IDENTITY_NAME
     from fastzk.storage.new_history import begin_history, epoch_above
     from fastzk.storage.stored_state import is_in_use, read_state
@@ -47,6 +51,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
         data += "/fastzk"  # the dataDir of a zoo.cfg was meant
     with suppress(OSError):  # where memory is short this is to end, and not the node
         Path("/proc/self/oom_score_adj").write_text("1000")
+    is_left_out = says_it_does_not_serve(data)
     state = read_state(data)
     zxid, time_ms = state.end.last_zxid, state.end.last_time_ms
     if restore:
@@ -68,10 +73,10 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
             "that servers can begin with later there is --restore",
             err=True,
         )
-    if state.is_cut_off:
-        click.echo(
-            "fastzk: the node does not hear what is committed, so its newest writes are not in it; take another node", err=True
-        )
+    if is_left_out or state.is_cut_off:
+        click.echo(CUT_OFF, err=True)
+        return 1
+    return 0
 
 
 def _hints(contents: "Contents") -> Iterator[str]:

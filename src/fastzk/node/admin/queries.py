@@ -97,8 +97,7 @@ class Queries:
         self.name = name
         self._directory = f"/proc/self/fd/{directory_fd}"
         self._last_number = 0
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(self._path(name))  # of the process that had this place before
+        self.remove()  # of the process that had this place before
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setblocking(False)
         self._socket.bind(self._path(name))
@@ -165,6 +164,15 @@ class Queries:
                 for fd in fds:
                     os.close(fd)
         return taken
+
+    def let_all_answer(self) -> None:
+        """For a process of another user than the node's, as root's are; the directory keeps strangers out."""
+        os.chmod(self._path(self.name), 0o666)
+
+    def remove(self) -> None:
+        """Takes the socket's name away."""
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self._path(self.name))
 
     def close(self) -> None:
         """Closes the socket."""

@@ -551,10 +551,10 @@ class Supervisor:
 
 def _open_emptied(path: Path) -> int:
     """A directory of the node's own, made if need be.  What a node that was killed has left there goes: the data directory is
-    locked, so nobody uses it."""
+    locked, so nobody uses it but a backup, for a moment."""
     path.mkdir(mode=0o700, exist_ok=True)
     for left in path.iterdir():
-        left.unlink()
+        left.unlink(missing_ok=True)
     return os.open(path, os.O_RDONLY | os.O_DIRECTORY)
 
 
