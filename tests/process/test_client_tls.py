@@ -7,6 +7,7 @@ import asyncio
 import json
 import os
 import signal
+import socketserver
 import ssl
 import subprocess
 import sys
@@ -148,6 +149,22 @@ def test_who_does_not_believe_whom_is_said_at_once(site: Site) -> None:
 
     with pytest.raises(TlsError, match="wants a certificate"):
         asyncio.run(start())
+
+
+def test_a_server_that_closes_in_the_handshake_is_tried_again(site: Site) -> None:
+    """So does one that is restarted, and a proxy before one: that is no refusal."""
+
+    class Closing(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.recv(4096)
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Closing) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            with pytest.raises(ClientTimeoutError, match="ended the connection instead of speaking TLS"):
+                Client(f"127.0.0.1:{server.server_address[1]}", **site.files()).start(1.0)
+        finally:
+            server.shutdown()
 
 
 def test_ports_that_are_mixed_up_are_named(site: Site) -> None:

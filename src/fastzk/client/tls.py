@@ -25,6 +25,8 @@ _ALERTS = {
     "CERTIFICATE_UNKNOWN": "refuses this client's certificate",
     "UNSUPPORTED_CERTIFICATE": "refuses this client's certificate: it is not one for clients",
 }
+# A server has closed, as one that is restarted does.  The first Pythons 3.11, Debian 12's too, say the second for both (gh-95494).
+_ENDED = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 # What OpenSSL's check of a certificate finds when nobody known has signed it.
 _UNKNOWN_SIGNER = (2, 18, 19, 20, 21)
 
@@ -132,7 +134,7 @@ class Tls:
             if error.verify_code in _UNKNOWN_SIGNER:
                 return f"has a certificate that nobody in {self.ca or 'the list of this system'} has signed"
             return f"has a certificate that is refused: {error.verify_message.rstrip('.')}"
-        if isinstance(error, ssl.SSLEOFError):
+        if isinstance(error, _ENDED):
             return "ended the connection instead of speaking TLS"
         if isinstance(error, ssl.SSLError):
             reason = error.reason or str(error)
@@ -143,4 +145,4 @@ class Tls:
     @staticmethod
     def is_refused(error: Exception) -> bool:
         """Whether time will not mend it: one side does not believe the other, or does not speak TLS."""
-        return isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
+        return isinstance(error, ssl.SSLError) and not isinstance(error, _ENDED)
