@@ -84,7 +84,7 @@ def test_a_node_that_still_runs_is_told(tmp_path: Path, capfd: pytest.CaptureFix
     data = make_directory(tmp_path / "data", committed_index=5)
     claim = DataDirectory.claim(str(data), NODE_ID, (1, 2, 3), MEMBERS.encode())
     monkeypatch.setattr(stored_state, "FLOOR_WAIT_S", 0.2)
-    assert export(str(data), f"{tmp_path}/zk1") == 0
+    assert export(str(data), f"{tmp_path}/zk1") == 1
     said = capfd.readouterr().err
     assert "the node runs, and what clients write from now on is not in it" in said
     assert "the node does not hear what is committed" in said
