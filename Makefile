@@ -1,7 +1,7 @@
 # The two commands to start with: `make demo` shows what fastzk does, `make test` passes its tests.
 # Each makes its own .venv, installs the pinned dependencies once and builds what changed.
 
-PYTHON ?= python3
+PYTHON ?= $(shell python3 tools/which_python.py)
 # Processes that run tests; those of one file that starts real nodes run one after the other.
 TEST_JOBS ?= 2
 # Those of make test that start none still wait for a quarter of their time: one more for them, unless TEST_JOBS is given.
@@ -173,11 +173,11 @@ $(FORMER_DIRECTORY)/Makefile:
 	git archive $(FORMER) | tar -x -m -C $(@D)
 
 upgrade: build $(FORMER_DIRECTORY)/Makefile
-	$(MAKE) -C $(FORMER_DIRECTORY) build
+	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(PYTHON)
 	FASTZK_FORMER_NODE=$(FORMER_DIRECTORY)/$(BIN)/fastzk-node $(BIN)/python -m pytest -q tests/process/test_upgrade.py
 
 bench-former: build $(FORMER_DIRECTORY)/Makefile
-	$(MAKE) -C $(FORMER_DIRECTORY) build
+	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(PYTHON)
 	$(BIN)/python bench/versus_former.py $(FORMER_DIRECTORY)/$(BIN)/fastzk-node
 
 # SCALE=0.05 is a smoke test; SCENARIOS=failover,idle; REPORT_OPTIONS='--minutes 30' ends it then: the next call goes on from there.
