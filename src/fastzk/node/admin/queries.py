@@ -165,10 +165,6 @@ class Queries:
                     os.close(fd)
         return taken
 
-    def let_all_answer(self) -> None:
-        """For a process of another user than the node's, as root's are; the directory keeps strangers out."""
-        os.chmod(self._path(self.name), 0o666)
-
     def remove(self) -> None:
         """Takes the socket's name away."""
         with contextlib.suppress(FileNotFoundError):
