@@ -44,7 +44,8 @@ WARNINGS = ["-Wall", "-Wextra", "-Wno-unused-function", "-Wno-unused-parameter",
 CHECKED = MODE != "release"
 gc.set_threshold(200_000, 50, 50)  # Cython's trees live long: to look for garbage in them takes a tenth of its time
 
-BOTH = {"language_level": 3, "binding": True, "embedsignature": True, "freethreading_compatible": False}
+# What would copy and pickle every object is a twentieth of all code; values ask for it by `@cython.auto_pickle(True)`.
+BOTH = {"language_level": 3, "binding": True, "embedsignature": True, "freethreading_compatible": False, "auto_pickle": False}
 COMPILED = {**BOTH, "wraparound": False, "cdivision": True, "boundscheck": CHECKED, "initializedcheck": CHECKED}
 # What is also run as Python must mean the same here; what an `int` is in C the .pxd says, not the annotation.
 PYTHON = {**BOTH, "annotation_typing": False, "infer_types": True}

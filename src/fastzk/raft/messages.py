@@ -29,6 +29,7 @@ class ProtocolError(Exception):
     """Another node sent what no correct node sends.  The message has changed nothing."""
 
 
+@cython.auto_pickle(True)
 @cython.no_gc  # a log keeps up to 200,000 in memory: to look for garbage in them would stop all writes for 16 ms
 @cython.cclass
 @dataclass(unsafe_hash=True)
@@ -89,6 +90,8 @@ class VoteReply:
     asker: int | None = None
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(unsafe_hash=True)
 class Append:
     """Ranges that follow the one that ends at previous_index.  Without ranges it is a heartbeat."""
@@ -105,6 +108,8 @@ class Append:
     probe: int
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(unsafe_hash=True)
 class AppendReply:
     """Accepted: the sender's disk holds the leader's log up to index.  Rejected: it does not hold previous_index."""
@@ -128,6 +133,8 @@ class AppendReply:
     directory: int = 0
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(unsafe_hash=True)
 class Synced:
     """The disk of the leader of `epoch` holds its log up to index, and with the receiver's disk that would be a quorum."""

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Protocol
 
+import cython
+
 from fastzk.raft.messages import Message, Range
 
 
@@ -52,6 +54,8 @@ class Role(Enum):
     LEADER = "leader"
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(frozen=True)
 class SoftState:
     """What the caller wants to know and need not store."""
@@ -61,6 +65,8 @@ class SoftState:
     epoch: int
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass
 class Ready:
     """What a turn must do.  See the order at the top of peer.py."""

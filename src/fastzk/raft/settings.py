@@ -2,9 +2,13 @@
 
 from dataclasses import dataclass
 
+import cython
+
 from fastzk.raft.messages import COUNTER_MAX
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(frozen=True)
 class Limits:
     """How much a peer holds in memory or sends ahead.  Sizes are in bytes of payload."""

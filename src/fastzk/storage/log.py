@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from itertools import chain, pairwise
 from typing import NamedTuple, Protocol
 
+import cython
+
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
 from fastzk.limits import BLOCKS_IN_FLIGHT_MAX, REPLAY_BYTES, SEGMENT_BYTES_MAX
 from fastzk.raft.membership import Membership
@@ -53,6 +55,8 @@ class LogFailed(Exception):  # noqa: N818
         self.is_overdrawn = what.startswith("sync") and code in (errno.ENOSPC, errno.EDQUOT)
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass
 class Done:
     """How far the log is synced."""

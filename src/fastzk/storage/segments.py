@@ -17,6 +17,8 @@ from array import array
 from bisect import bisect_right
 from dataclasses import dataclass, field, replace
 
+import cython
+
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
 from fastzk.storage._columns import add_block
 from fastzk.storage._scan import take_records
@@ -58,6 +60,8 @@ class LogDamaged(Exception):  # noqa: N818
         self.reason = reason
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass
 class End:
     """Where a log ends: what the next block must follow."""

@@ -14,6 +14,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import Enum
 
+import cython
+
 # So long must a node be silent, or have closed its link, before one with another data directory may take its number.
 SUCCESSION_S = 10.0
 HEARD_S = 2.0
@@ -32,6 +34,8 @@ class Heard(Enum):
 NEXT, BEHIND_A_HOLE, ECHO, STRANGER = Heard
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass
 class Inbound:
     """One other node's link to this one."""

@@ -27,6 +27,8 @@ import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+import cython
+
 from fastzk._core.apply.blocks import BlockDamaged, count_entries
 from fastzk.raft.making import make_append, make_reply, make_synced
 from fastzk.raft.messages import Append, AppendReply, Message, Synced, TimeoutNow, Vote, VoteReply
@@ -64,6 +66,8 @@ class WireError(ValueError):
     """Bytes from another node that make no sense."""
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(unsafe_hash=True)
 class Forward:
     """Writes of a follower's clients, for the leader of this epoch and no other."""

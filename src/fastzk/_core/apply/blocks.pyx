@@ -39,6 +39,7 @@ from libc.stdint cimport UINT32_MAX, UINT64_MAX, int32_t, uint16_t, uint32_t, ui
 from libc.string cimport memcpy, memset
 
 
+@cython.auto_pickle(True)
 @cython.dataclasses.dataclass(frozen=True)
 cdef class BlockInfo:
     first_index: uint64_t

@@ -19,6 +19,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Protocol
 
+import cython
+
 from fastzk import limits
 from fastzk._core.apply.blocks import check
 from fastzk._core.apply.machine import Machine
@@ -50,6 +52,8 @@ class SnapshotRun(Protocol):
     def wait(self, timeout_s: float | None = None) -> bool: ...
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(frozen=True)
 class SnapshotPace:
     """After how much log a snapshot is due; whatever comes first."""

@@ -10,6 +10,8 @@ import logging
 import struct
 from dataclasses import dataclass
 
+import cython
+
 from fastzk._core.apply.blocks import has_answers
 from fastzk.limits import MESSAGES_PER_TURN_MAX, WORKER_LAG_BYTES_MAX
 from fastzk.node.engine._link_head import link_head, take_said
@@ -28,6 +30,8 @@ MODES = {LEADER: "leader", FOLLOWER: "follower", STANDALONE: "standalone", OBSER
 logger = logging.getLogger("fastzk.engine")
 
 
+@cython.auto_pickle(True)
+@cython.cclass
 @dataclass(frozen=True)
 class NodeStatus:
     """What workers must know of the ensemble."""
