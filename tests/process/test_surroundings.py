@@ -1,4 +1,4 @@
-"""Goal: a node goes on where it is started: with fewer cores than at its start, and on a file system without sockets.
+"""Goal: a node goes on where it is started: with fewer cores than at first, in a removed directory, without sockets in its own.
 
 Method: real nodes.  The supervisor's set of cores is made smaller, and a worker killed; DATA/run leads to a directory of /proc,
 where nothing can be made."""
@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 import pytest
+import zmq
 
 from fastzk.testing.ensemble import Ensemble, four_letter_word, wait_for
 
@@ -20,6 +21,23 @@ def test_an_engine_that_shares_cores_keeps_to_one_when_it_serves(tmp_path: Path)
     with Ensemble(1, tmp_path, ["--cpus", ",".join(map(str, cores)), "--workers", "2"]) as ensemble:
         engine = ensemble.node(1).engine_pid()
         wait_for(lambda: os.sched_getaffinity(engine) == {cores[-1]}, 20.0, "the engine to keep to its core")
+
+
+def test_the_directory_that_it_was_started_in_may_be_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As that of a release is, when a later one has come."""
+    (release := tmp_path / "release").mkdir()
+    monkeypatch.chdir(release)
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble:
+        node = ensemble.node(1)
+        workers = node.worker_pids()
+        assert "libzmq" not in Path(f"/proc/{workers[0]}/maps").read_text()
+        assert {f"user.dir={release}", f"zmq.version={zmq.zmq_version()}"} < set(four_letter_word(node.zk, "envi").splitlines())
+        release.rmdir()
+        assert four_letter_word(node.zk, "ruok") == "imok"
+        assert "user.dir=<NA>" in four_letter_word(node.zk, "envi").splitlines()
+        assert node.worker_pids() == workers
+        assert node.stop() == 0
+        ensemble.restart(node)
 
 
 def test_cores_that_are_taken_away_are_left(tmp_path: Path) -> None:

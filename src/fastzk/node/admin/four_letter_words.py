@@ -56,9 +56,9 @@ class NodeFacts:
     arena: Mapping[str, int]  # Arena.counters()
     total: Mapping[str, int]  # StatsPage.total()
     engine: Mapping[str, int]  # StatsPage.engine()
-    environment: Mapping[str, str]
     conf: Sequence[tuple[str, object]]
-    # These three cost something: they are there for the words that WorkerFacts.facts() names, and empty for others.
+    # These four cost something: they are there for the words that NodeStatus.facts() names, and empty for others.
+    environment: Mapping[str, str]
     membership: str  # the ensemble as /zookeeper/config has it; empty for a standalone node
     data_bytes: int  # of all files in the data directory
     log_bytes: int  # of those of the log

@@ -6,20 +6,18 @@ from __future__ import annotations
 
 import contextlib
 import os
-import platform
 import resource
-import socket
 import sys
 import time
 from pathlib import Path
-
-import zmq
 
 from fastzk._core.memory.arena import Arena
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.processes import open_descriptors
 from fastzk.node.engine.housekeeping import config_text
+
+UNKNOWN = "<NA>"  # as ZooKeeper has it
 
 
 class NodeStatus:
@@ -46,7 +44,7 @@ class NodeStatus:
         self._members = ""
 
     def facts(self, word: bytes, mode: str, *, is_serving: bool, is_read_only: bool) -> NodeFacts:
-        """What the node is like now; who its members are, and the sizes of its files, only for a word that tells them."""
+        """What the node is like now; its members, its environment and the sizes of its files only for a word that tells them."""
         arena = self._arena.counters()
         membership = self._members_text() if word in (b"conf", b"envi", b"mntr") else ""
         has_sizes = bool(self._data_dir) and word in (b"conf", b"dirs")
@@ -64,7 +62,7 @@ class NodeStatus:
             arena=arena,
             total=self._stats.total(),
             engine=self._stats.engine(),
-            environment=environment(),
+            environment=environment() if word == b"envi" else {},
             conf=self._conf,
             membership=membership,
             data_bytes=_bytes_below(Path(self._data_dir)) if has_sizes else 0,
@@ -80,16 +78,33 @@ class NodeStatus:
 
 def environment() -> dict[str, str]:
     """What `envi` tells."""
+    system = os.uname()
     return {
-        "host.name": socket.gethostname(),
-        "python.version": platform.python_version(),
-        "zmq.version": zmq.zmq_version(),
-        "os.name": platform.system(),
-        "os.arch": platform.machine(),
-        "os.version": platform.release(),
-        "user.dir": os.getcwd(),
+        "host.name": system.nodename,
+        "python.version": sys.version.split()[0],
+        "zmq.version": _zmq_version(),
+        "os.name": system.sysname,
+        "os.arch": system.machine,
+        "os.version": system.release,
+        "user.dir": _working_directory(),
         "python.path": sys.executable,
     }
+
+
+def _zmq_version() -> str:
+    """A node has no other use for the library, which would take megabytes of each worker, and a third of its start."""
+    try:
+        import zmq
+    except (ImportError, OSError):  # there may be no descriptor left to read it with
+        return UNKNOWN
+    return zmq.zmq_version()
+
+
+def _working_directory() -> str:
+    try:
+        return os.getcwd()
+    except OSError:  # it was removed
+        return UNKNOWN
 
 
 def _own_descriptors() -> int:
@@ -107,8 +122,8 @@ def _bytes_below(directory: Path) -> int:
         for name in names:
             try:
                 total += (Path(place) / name).lstat().st_size
-            except FileNotFoundError:
-                pass  # the log's files come and go
+            except OSError:
+                pass  # the log's files come and go, and those of others may be closed to this user
     return total
 
 

@@ -64,7 +64,7 @@ class Commands:
         refusal = self._authority.refusal(request, has_all=command.is_backup) if command.is_guarded else None
         if refusal is not None:
             return _told(name, {}, refusal.reason, refusal.status)
-        facts = await self._view.facts(b"conf")
+        facts = await self._view.facts(b"envi" if command.fields is command_fields.environment else b"conf")
         if command.is_backup:
             return await self._back_up(primary, request, facts)
         if not (facts.is_serving or command.is_always_told):

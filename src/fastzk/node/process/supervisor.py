@@ -318,7 +318,7 @@ class Supervisor:
         Engine(setup).run()
 
     def _run_worker(self, place: int, number: int) -> None:
-        from fastzk.node.worker.worker import WorkerConfig, run_worker  # with zmq, which the engine neither needs nor waits for
+        from fastzk.node.worker.worker import WorkerConfig, run_worker  # which the engine neither needs nor waits for
 
         os.close(self._arena_fd)
         config = self._config
