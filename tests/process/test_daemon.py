@@ -234,6 +234,18 @@ def test_an_end_while_it_starts(disk: Path, children: int, is_for_all: bool) -> 
             assert len(client.get_children("/")) == 21
 
 
+def test_ctrl_c_before_anything_is_begun_ends_it_without_a_word(tmp_path: Path) -> None:
+    """While its modules are imported: the first compiled one is there, and most are still to come."""
+    command = [*node_command(), "--zk", "none", "--native", f"127.0.0.1:{free_ports(1)[0]}", "--data-dir", str(tmp_path / "data")]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
+        while "/fastzk/_shared" not in Path(f"/proc/{process.pid}/maps").read_text():
+            assert process.poll() is None
+        process.send_signal(signal.SIGINT)
+        log = process.communicate(timeout=SECONDS)[1]
+    assert process.returncode in (-signal.SIGINT, 0)
+    assert "Traceback" not in log
+
+
 def test_a_killed_worker_is_replaced_and_the_node_goes_on(disk: Path) -> None:
     with Ensemble(1, disk) as ensemble:
         node = ensemble.node(1)

@@ -113,13 +113,11 @@ def file_system_of(path: Path) -> str:
 def processes_of(session: int) -> list[int]:
     """The live processes of a Unix session, its leader first."""
     found = []
-    for entry in Path("/proc").iterdir():
-        if entry.name.isdigit():
-            with contextlib.suppress(OSError):
-                # pid (name) state parent group session; the name may hold anything
-                fields = (entry / "stat").read_text().rpartition(")")[2].split()
-                if int(fields[3]) == session and fields[0] != "Z":
-                    found.append(int(entry.name))
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError):
+            # pid (name) state ...; the name may hold anything
+            if os.getsid(pid) == session and Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z":
+                found.append(pid)
     return sorted(found)
 
 
@@ -145,7 +143,7 @@ def node_command() -> list[str]:
     installed = Path(sys.executable).parent / "fastzk-node"
     if installed.exists():
         return [str(installed)]
-    return [sys.executable, "-c", "import sys; from fastzk.node.main import main; sys.exit(main())"]
+    return [sys.executable, "-c", "import sys; from fastzk.node.entry import main; sys.exit(main())"]
 
 
 class Node:
