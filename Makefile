@@ -93,10 +93,14 @@ long: build
 	$(BIN)/python -m pytest -q -m long tests/unit tests/sim tests/process \
 	    $(addprefix --ignore=tests/process/test_,failover.py hostile.py upgrade.py)
 
+CYTHON_FILES = $$(git ls-files '*.pyx' '*.pxd')
+# As cython-lint calls it, which would start it anew for each file.
+CYTHON_STYLE = --max-line-length=132 --ignore=E121,E123,E126,E133,E203,E211,E225,E226,E227,E241,E242,E251,E271,E272,E275,E4,E701,E704,E9,W5
+
 lint: build
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	git ls-files '*.pyx' '*.pxd' | PATH=$(CURDIR)/$(BIN):$$PATH xargs -P 2 -n 50 cython-lint & cython=$$!; \
+	{ $(BIN)/cython-lint --no-pycodestyle $(CYTHON_FILES) && $(BIN)/pycodestyle $(CYTHON_STYLE) $(CYTHON_FILES); } & cython=$$!; \
 	    $(BIN)/mypy; types=$$?; wait $$cython && exit $$types  # side by side: each process uses one core
 
 run: build

@@ -5,7 +5,7 @@ Method: no file names any of it.  The list is what CPython 3.11 to 3.14 of conda
 import ast
 from pathlib import Path
 
-import pytest
+from each_file import of_each
 
 ROOT = Path(__file__).parents[2]
 FILES = sorted(path for part in ("src", "tests", "bench", "tools", "examples") for path in (ROOT / part).rglob("*.py"))
@@ -21,7 +21,10 @@ MISSING = {
 NAMES = {(module, name) for module, names in MISSING.items() for name in names.split()}
 
 
-@pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(ROOT)))
+@of_each(FILES)
 def test_nothing_is_used_that_many_pythons_lack(path: Path) -> None:
-    nodes = [node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.Attribute)]
-    assert not {(node.value.id, node.attr) for node in nodes if isinstance(node.value, ast.Name)} & NAMES
+    text = path.read_text()
+    if any(name in text for _, name in NAMES):
+        nodes = [node for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Attribute)]
+        used = {(node.value.id, node.attr) for node in nodes if isinstance(node.value, ast.Name)} & NAMES
+        assert not used, f"{path.relative_to(ROOT)} uses {sorted(used)}"
