@@ -32,7 +32,9 @@ ALL = ["--4lw-whitelist", "*", "--workers", "2"]
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     with Ensemble(1, tmp_path_factory.mktemp("words"), ALL) as ensemble:
-        yield ensemble.node(1)
+        node = ensemble.node(1)
+        wait_for(lambda: len(re.findall(r"worker \d serves clients", node.log_path.read_text())) == 2, SECONDS, "both workers")
+        yield node
 
 
 @pytest.fixture
