@@ -51,7 +51,10 @@ LONG = (
     "test_reconfig_clients",
     "test_zkcli",
     "test_fail_stop",
+    "test_former_upgrade",
     "test_members_process",
+    "test_backup_process",
+    "test_limits_process",
     "test_chaos_process",
     "test_damage_process",
     "test_lock_kills",
@@ -61,6 +64,9 @@ LONG = (
     "test_http_process",
     "test_log_power_loss",
     "test_peer_tls",
+    "test_command_text",
+    "test_tls",
+    "test_read_only",
     "test_examples",
     "test_prometheus",
     "test_large_requests",
@@ -69,6 +75,11 @@ LONG = (
     "test_slow_disk",
     "test_thin_disk",
     "test_slow_clients",
+    "test_rolling_restart",
+    "test_restart_itself",
+    "test_catching_up",
+    "test_judged_run",
+    "test_stopped_node",
 )
 
 
