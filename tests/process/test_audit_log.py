@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from kazoo.client import KazooClient
-from kazoo.exceptions import NoNodeError
+from kazoo.exceptions import NoNodeError, ZookeeperError
 from kazoo.security import make_acl
 
 from fastzk.defs import OpCode
@@ -48,6 +48,9 @@ def do_all(node: Node) -> str:
     refused.create("/c")
     refused.delete("/none")
     refused.commit()
+    for joining in ("server.2=127.0.0.1:1:2", "finalize"):
+        with pytest.raises(ZookeeperError):
+            client.reconfig(joining, None, None)
     client.get("/a")
     client.stop()
     client.close()
@@ -76,6 +79,8 @@ def test_changes_are_written_as_zookeeper_does(disk: Path, tmp_path: Path) -> No
         ("INFO", f"{who} operation=setData znode=/b result=success"),
         ("INFO", f"{who} operation=delete znode=/b result=success"),
         ("ERROR", f"{who} operation=multiOperation result=failure"),
+        ("ERROR", f"{who} operation=reconfig result=failure"),
+        ("ERROR", f"{who} operation=finalize result=failure"),
         ("INFO", f"session={session} user={me} operation={gone} znode=/a/n-0000000000 result=success"),
     ]
     assert lines_of(path) == [("INFO", f"user={me} operation=serverStop result=invoked")]

@@ -21,6 +21,7 @@ from typing import Any
 from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT
+from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
 from fastzk.wire.records import decode_reply, decode_request
@@ -192,7 +193,10 @@ def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bo
     """What was done, or tried."""
     operation = _OPERATIONS[OpCode(op)]
     if op == OpCode.RECONFIG:
-        yield err == 0, {"operation": operation, "znode": "" if err else _CONFIG}
+        yield (
+            err == 0,
+            {"operation": FINALIZE} if _is_finalize(request) else {"operation": operation, "znode": "" if err else _CONFIG},
+        )
         return
     try:
         asked = decode_request(op, request)
@@ -208,6 +212,13 @@ def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bo
         for each, result in zip(asked.operations, answered, strict=True):
             if each.op in _OPERATIONS:
                 yield True, _change(each.op, each, result.value)
+
+
+def _is_finalize(reconfig: bytes) -> bool:
+    try:
+        return decode_reconfig(reconfig).joining == FINALIZE
+    except ReconfigError:
+        return False
 
 
 def _change(op: int, asked: Any, answered: Any) -> dict[str, str]:
