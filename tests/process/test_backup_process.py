@@ -4,8 +4,10 @@ themselves, and nobody believes in a lock that is gone.
 Method: the pages docs/backup.md and docs/recovery.md, command by command, on real nodes with clients that stay."""
 
 import contextlib
+import os
 import re
 import shutil
+import signal
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -185,6 +187,16 @@ def test_a_node_that_was_not_restored_keeps_the_others_from_beginning_without_th
         assert fastzk(tmp_path, "-s", three.native_hosts, "get", "/kept").stdout == "kept"
     finally:
         three.__exit__(None, None, None)
+
+
+def test_one_worker_that_answers_is_enough_and_none_is_not(disk: Path, tmp_path: Path) -> None:
+    with Ensemble(1, disk, ["--workers", "2"]) as ensemble:
+        node = ensemble.node(1)
+        wait_for(lambda: "worker 2 serves" in node.log_tail(), 30, "the second worker")
+        for worker, code in zip(node.worker_pids(), (0, 1), strict=True):
+            os.kill(worker, signal.SIGSTOP)
+            told = fastzk(tmp_path, "backup", str(node.data_dir), str(tmp_path / "today"), code=code).stderr
+            assert ("the newest writes may be missing" in told) == bool(code)
 
 
 def test_what_is_taken_from_a_node_that_is_left_alone_is_told_as_old(ensemble: Ensemble, tmp_path: Path) -> None:

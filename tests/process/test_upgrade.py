@@ -46,6 +46,16 @@ def day(disk: Path) -> Iterator[Day]:
         pytest.skip(str(missing))
 
 
+def test_a_former_node_is_backed_up_while_it_runs(former: Path, disk: Path, tmp_path: Path) -> None:
+    ensemble = Ensemble(1, disk)
+    node = ensemble.node(1)
+    node.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+    with ensemble:
+        fastzk(tmp_path, "-s", node.native_host, "create", "/kept", "kept")
+        assert fastzk(tmp_path, "backup", str(node.data_dir), str(tmp_path / "before")).stderr == ""
+    assert fastzk(tmp_path, "--data-dir", str(tmp_path / "before"), "get", "/kept").stdout == "kept"
+
+
 def test_from_a_former_version_and_back_and_on_to_tls_while_clients_write(day: Day, former: Path) -> None:
     day.version = former
     day.set_up(HOSTS, listens=f"{CLEAR} --insecure-listen")

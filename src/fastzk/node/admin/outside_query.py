@@ -1,6 +1,6 @@
 """Whether a node serves, for a command that knows its data directory and none of its ports: it asks as the node's processes do.
 
-Rule: it leaves nothing behind, and waits for a node that says nothing no longer than a four-letter word does.
+Rule: it leaves nothing behind, and waits for a node that says nothing no longer than SILENT_S.
 Rule: this may be root in a directory of the node's user, who could put a link there: no name in it is followed to change a file."""
 
 from __future__ import annotations
@@ -8,18 +8,20 @@ from __future__ import annotations
 import json
 import os
 import select
+import time
 from contextlib import ExitStack, closing
 
-from fastzk.node.admin.gathering import Gathering
-from fastzk.node.admin.node_status import monotonic_ms
-from fastzk.node.admin.queries import SERVING, Answer, Queries
+from fastzk.node.admin.queries import SERVING, Answer, Pieces, Queries
 from fastzk.storage.stored_state import is_in_use
 
-POLL_S = 0.01
+SILENT_S = 3.0  # a worker that has ended is started anew sooner
+ASK_S, POLL_S = 0.2, 0.01
 
 
 def says_it_does_not_serve(data_dir: str) -> bool:
-    """False also of one that is down or cannot be asked; one that serves only those who read does not serve."""
+    """False also of one that is down or cannot be asked.
+
+    One that serves only those who read does not serve, nor one whose workers are all silent: it is stopped, or waits for room."""
     if not (os.path.isdir(data_dir) and is_in_use(data_dir)):
         return False
     with ExitStack() as opened:
@@ -33,15 +35,21 @@ def says_it_does_not_serve(data_dir: str) -> bool:
             return False  # it is mounted here to be read only, or on a file system without sockets
         finally:
             os.umask(mask)
-        gathered = opened.enter_context(closing(Gathering(asks, ["worker1"], lambda what: iter(()), monotonic_ms())))
-        for source in gathered.sources(SERVING):
-            for piece in source:
-                if piece is not None:
-                    is_serving, _ = json.loads(piece)
-                    return not is_serving
-                select.select([asks], [], [], POLL_S)
-                for message in asks.take():
-                    if isinstance(message, Answer) and not gathered.on_message(message):
-                        message.pieces.close()
-                gathered.now_ms = monotonic_ms()
-    return False
+        ends = time.monotonic() + SILENT_S
+        while time.monotonic() < ends:
+            asks.ask([name for name in asks.names() if name.startswith("worker")], SERVING)
+            select.select([asks], [], [], ASK_S)
+            answers = [opened.enter_context(closing(each.pieces)) for each in asks.take() if isinstance(each, Answer)]
+            if answers:
+                return _says_no(answers[0], ends)
+    return is_in_use(data_dir)
+
+
+def _says_no(answer: Pieces, ends: float) -> bool:
+    """A former version does not know the question, and answers with nothing, or in another form."""
+    try:
+        while (piece := answer.take()) is None and time.monotonic() < ends:
+            time.sleep(POLL_S)
+    except ValueError:
+        return False
+    return bool(piece and not json.loads(piece)[0])

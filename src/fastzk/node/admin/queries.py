@@ -106,6 +106,10 @@ class Queries:
         """What to poll for input."""
         return self._socket.fileno()
 
+    def names(self) -> list[str]:
+        """Of the processes that have a socket; some may have ended."""
+        return [name.removeprefix("ask-") for name in os.listdir(self._directory)]
+
     def ask(self, names: list[str], what: str) -> tuple[int, list[str]]:
         """Asks several processes one thing: the question's number, and those who could be asked."""
         self._last_number += 1
