@@ -3,7 +3,9 @@
 Method: the supervisor with an engine that asks some times before it works, as a real process; the bound on a clock of the
 test's own."""
 
+import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -14,7 +16,8 @@ import pytest
 from kazoo.client import KazooClient
 
 from fastzk.node.process.restart import RESTARTS_MAX, RESTARTS_WITHIN_S, VARIABLE, Restarts
-from fastzk.testing.ensemble import free_ports, processes_of, wait_for
+from fastzk.testing.ensemble import Ensemble, free_ports, node_command, processes_of, wait_for
+from support.command import fastzk
 
 SECONDS = 30
 
@@ -101,6 +104,39 @@ def test_a_node_that_waits_to_start_anew_ends_when_told_to(home: Path) -> None:
         node.wait(SECONDS)
 
 
+WITHOUT_ROOM = """
+import errno, sys
+from fastzk.node import main
+from fastzk.node.process import supervisor
+
+class Full(supervisor.Supervisor):
+    def _run_engine(self):
+        raise OSError(errno.ENOSPC, "No space left on device", "vote")
+
+main.Supervisor, supervisor.START_BYTES = Full, 1 << 62
+sys.exit(main.main())
+"""
+
+
+@pytest.mark.process
+def test_while_it_waits_for_room_nobody_waits_for_it(disk: Path, tmp_path: Path) -> None:
+    """And who makes room by removing its directory gets no empty node in its place."""
+    with Ensemble(1, disk, ["--workers", "1"]) as ensemble:
+        node = ensemble.node(1)
+        assert node.stop() == 0
+        node.command[: len(node_command())] = [sys.executable, "-c", WITHOUT_ROOM]
+        node.start()
+        wait_for(lambda: "starts itself anew when there is room" in node.log_tail(), SECONDS, "it to wait")
+        for address in (node.zk, node.native):
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection(address).close()
+        told = fastzk(tmp_path, "backup", str(node.data_dir), str(tmp_path / "today"), code=1).stderr
+        assert "the newest writes may be missing" in told
+        shutil.rmtree(node.data_dir)
+        assert node.wait_end() == 2
+        assert node.log_tail().endswith("was removed while the node was running; the node ends, since it can store nothing\n")
+
+
 ASKING_ONCE = """
 import os, signal, sys
 from fastzk.node import main
@@ -118,7 +154,7 @@ class Asking(main.Supervisor):
 
     def _close_listeners(self):
         super()._close_listeners()
-        if when == "it has decided" and VARIABLE not in os.environ:
+        if when == "it has decided" and self._status is not None and VARIABLE not in os.environ:
             os.kill(os.getpid(), number)
 
 if when == "it begins again" and VARIABLE in os.environ:

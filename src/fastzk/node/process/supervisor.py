@@ -40,7 +40,7 @@ from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, IdentityError
+from fastzk.storage.data_directory import DataDirectory, IdentityError, check_still_there
 from fastzk.storage.log import LogDamaged, LogFailed
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
@@ -404,6 +404,7 @@ class Supervisor:
     def _engine_ended(self, status: int) -> None:
         self._engine_pid = 0
         self._kill_workers(signal.SIGKILL, WORKER_END_S)
+        self._close_listeners()  # a new start may be long in coming: who calls meanwhile is to go on to another node at once
         if self._is_ending and status in ENDED_AS_TOLD:
             self._status = 0
             return
@@ -418,7 +419,8 @@ class Supervisor:
         logger.error("the engine %s; the node ends", _describe(status))
 
     def _has_room(self) -> bool:
-        """Whether a start would find some on the disk."""
+        """Whether a start would find some on the disk.  Raises IdentityError when it would find no data."""
+        check_still_there(str(self._config.data_dir))
         found = os.statvfs(self._config.data_dir)
         return found.f_bavail * found.f_frsize >= START_BYTES
 
