@@ -52,7 +52,7 @@ SLICED_LOADS = [load for load in LOADS if load.op != "getData" and load.window >
 LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
 LASTING_S_MAX = 600.0  # of a load that ends by its count
 # What a follower misses: 200 MB, which is more than a leader keeps in memory, and less than brings a snapshot.
-MISSED_WRITES, MISSED_VALUE_BYTES, CATCHING_UP_PAIRS = 4000, 50_000, 7
+MISSED_WRITES, MISSED_VALUE_BYTES, CATCHING_UP_PAIRS = 4000, 50_000, 12
 # Takes one figure of one version, in the pair of that number.
 Take = Callable[[int], float]
 
@@ -205,7 +205,9 @@ def compare_failover(former: Path, scale: float) -> None:
 
 
 def compare_catching_up(former: Path, scale: float) -> None:
-    """One setData after the other at the leader, while a follower gets what it has missed; the kernel has forgotten that log."""
+    """One setData after the other at the leader, while a follower gets what it has missed; the kernel has forgotten that log.
+
+    A leader that is held up less takes more of those writes, and they take the same cores: so also while nobody writes."""
     count = stage.scaled(MISSED_WRITES, scale)
     missed = Workload(connections=4, window=4, get_percent=0, keys=4, value_bytes=MISSED_VALUE_BYTES)
 
@@ -214,7 +216,7 @@ def compare_catching_up(former: Path, scale: float) -> None:
         with Client(node.native_host) as client:
             client.sync("/")
 
-    def take(ensemble: Ensemble, levels_ms: list[float], _pair: int) -> float:
+    def left_behind(ensemble: Ensemble) -> Node:
         leader, behind = ensemble.leader(), ensemble.followers()[0]
         behind.stop()
         Outcome.of(run_load([leader.zk], replace(missed, warm_up_s=0, duration_s=LASTING_S_MAX, operations=count)), "setData")
@@ -222,7 +224,16 @@ def compare_catching_up(former: Path, scale: float) -> None:
         for path in (leader.data_dir / "log").glob("log.*"):
             with contextlib.suppress(FileNotFoundError), path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        with Client(leader.native_host) as client, ThreadPoolExecutor(1) as thread:
+        return behind
+
+    def take_alone(ensemble: Ensemble, _pair: int) -> float:
+        behind, began = left_behind(ensemble), time.monotonic()
+        get_level(ensemble, behind)
+        return 1000 * (time.monotonic() - began)
+
+    def take(ensemble: Ensemble, levels_ms: list[float], rates: list[float], _pair: int) -> float:
+        behind = left_behind(ensemble)
+        with Client(ensemble.leader().native_host) as client, ThreadPoolExecutor(1) as thread:
             times = [time.monotonic()]
             restarting = thread.submit(get_level, ensemble, behind)
             while len(times) < 2 or not restarting.done():
@@ -230,13 +241,18 @@ def compare_catching_up(former: Path, scale: float) -> None:
                 times.append(time.monotonic())
             restarting.result()
         levels_ms.append(1000 * (times[-1] - times[0]))
+        rates.append((len(times) - 1) / (times[-1] - times[0]))
         return 1000 * max(after - before for before, after in pairwise(times))
 
     with both(former, 3) as ensembles:
         levels: tuple[list[float], list[float]] = [], []
-        takes = [partial(take, *each) for each in zip(ensembles, levels, strict=True)]
-        compare("longest write while a follower catches up, ms", takes, stage.scaled(CATCHING_UP_PAIRS, scale))
+        rates: tuple[list[float], list[float]] = [], []
+        takes = [partial(take, *each) for each in zip(ensembles, levels, rates, strict=True)]
+        pairs = stage.scaled(CATCHING_UP_PAIRS, scale)
+        compare("longest write while a follower catches up, ms", takes, pairs)
+        tell("writes meanwhile, per second", *rates)
         tell("from its start until it is level, ms", *levels)
+        compare("the same while nobody writes, ms", [partial(take_alone, ensemble) for ensemble in ensembles], pairs)
 
 
 def compare_restart(former: Path, scale: float) -> None:
