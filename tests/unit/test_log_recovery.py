@@ -207,7 +207,7 @@ def test_right_blocks_in_the_wrong_order_are_damage() -> None:
     assert same(recovered(disk), batch)
 
 
-@pytest.mark.parametrize("name", ["log.1", "log.000000000000000G", "log.0000000000000000", "log.0000000000000001.bak"])
+@pytest.mark.parametrize("name", ["log.000000000000000G", "log.0000000000000000", "log.0000000000000002.bak"])
 def test_a_file_that_is_named_like_no_segment_is_said(name: str) -> None:
     disk, _ = make_log([1])
     disk.put(f"{DIRECTORY}/{name}", b"")

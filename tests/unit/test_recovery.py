@@ -97,6 +97,26 @@ def test_what_is_right_is_taken_as_it_is(is_closed: bool, has_others: bool) -> N
     assert not made.disk.exists(DAMAGED)
 
 
+@pytest.mark.parametrize("has_others", [True, False])
+def test_a_copy_among_the_segments_is_no_loss_and_stays(has_others: bool) -> None:
+    made = make_directory(BATCHES)
+    first, *_, last = segments(made)
+    for name in (f"{first}~", f"{last}.bak", f"{last} (copy)", f"{LOG}/log.tar.gz", f"{LOG}/log.1"):
+        made.disk.put(name, made.disk.content(last))
+    before = made.disk.list(LOG)
+    found = made.recover(has_others=has_others)
+    assert made.is_whole(found)
+    assert (found.soundness.state, found.notes, made.disk.list(LOG)) == (SoundState.SOUND, [], before)
+
+
+@pytest.mark.parametrize("place", [0, 1, -1])
+def test_a_segment_that_was_renamed_is_lost(place: int) -> None:
+    made = make_directory(BATCHES)
+    made.disk.rename(path := segments(made)[place], f"{path}.bak")
+    refused_alone(made, LOG)
+    lost(made, made.recover(), LOG)
+
+
 def test_a_torn_tail_is_cut_and_said_and_the_node_stays_sound() -> None:
     made = make_directory(BATCHES, is_closed=False)
     path = segments(made)[-1]

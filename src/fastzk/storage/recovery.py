@@ -23,7 +23,7 @@ from fastzk.storage.disk import Disk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
-from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, segment_names
+from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, segment_names, sorted_out
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
@@ -174,22 +174,10 @@ class _Recovery:
             names = segment_names(self.disk, self.log_path)
         except LogDamaged as damage:
             self.losses.append(damage)
-            names = self._without_strays()
+            names, _ = sorted_out(self.disk.list(self.log_path))
         self.found = examine(self.disk, self.log_path, names)
         if self.found.damage is not None and not self._is_covered(names):
             self._lose_log_from(self.found.damage, names)
-
-    def _without_strays(self) -> list[str]:
-        """Sets aside what is named like no segment."""
-        kept = []
-        for name in self.disk.list(self.log_path):
-            digits = name.removeprefix("log.")
-            is_right = len(digits) == 16 and not set(digits) - set("0123456789abcdef") and int(digits, 16) > 0
-            if is_right and name.startswith("log."):
-                kept.append(name)
-            elif name.startswith("log."):
-                self.aside.append(f"{self.log_path}/{name}")
-        return kept
 
     def _is_covered(self, names: list[str]) -> bool:
         """Whether a right snapshot covers all that is damaged: then the log may begin behind it."""
@@ -284,13 +272,21 @@ class _Recovery:
 
     # --- doing
 
+    def _strays(self) -> list[str]:
+        """Copies among the segments, if the log may get shorter: behind its new end they would be taken for lost segments."""
+        if not ((self.losses or self.is_log_dropped) and self.disk.exists(self.log_path)):
+            return []
+        listed = self.disk.list(self.log_path)
+        names = set(sorted_out(listed)[0])
+        return [f"{self.log_path}/{name}" for name in listed if name.startswith("log.") and name not in names]
+
     def repair(self, nonce: int) -> Recovered:
         # Names that a process gave before it was killed: what rests on them from here on must find them after a crash, too.
         self.disk.sync_dir(self.directory)
         if self.snapshots is not None:
             self.disk.sync_dir(self.snapshots.directory)
         soundness = self._confess(nonce)
-        for path in self.aside:
+        for path in dict.fromkeys([*self._strays(), *self.aside]):
             self._set_aside(path)
         if self.is_vote_lost:
             self.evidence.copy(self.vote_file.path)

@@ -46,6 +46,7 @@ _MARK = struct.Struct("<IIQQQQ")
 assert (_HEADER.size, _MARK.size) == (HEADER_SIZE, MARK_SIZE)
 
 _NAME_PREFIX = "log."
+_NAME_LENGTH = len(_NAME_PREFIX) + 16
 FREE_PREFIX = "free."  # of a file that waits to be written over (_free_files.pxd)
 _ZEROS = bytes(READ_BYTES)
 
@@ -245,13 +246,30 @@ class Scan:
 
 
 def segment_names(disk: Disk, directory: str) -> list[str]:
-    """The segment files, oldest first.  Raises LogDamaged for a name that none can have."""
-    names = [name for name in disk.list(directory) if name.startswith(_NAME_PREFIX)]
-    for name in names:
-        digits = name.removeprefix(_NAME_PREFIX)
-        if len(digits) != 16 or set(digits) - set("0123456789abcdef") or not int(digits, 16):
-            raise LogDamaged(f"{directory}/{name}", 0, "no segment is named like this")
+    """The segment files, oldest first.  Raises LogDamaged for one that may have got another name."""
+    names, misnamed = sorted_out(disk.list(directory))
+    if misnamed:
+        raise LogDamaged(f"{directory}/{misnamed[0]}", 0, "no segment is named like this; was one renamed?")
     return names
+
+
+def sorted_out(listed: list[str]) -> tuple[list[str], list[str]]:
+    """The segments among the names of a log's directory; and what may have been its last one, whose loss nothing else need show.
+
+    That is a name with a wrong letter, or one with an ending (`.bak`) that is later than all.  Other files are passed over."""
+    names, misnamed = [name for name in listed if _is_segment(name)], []
+    last = max(names, default="")
+    for name in listed:
+        if name.startswith(_NAME_PREFIX) and not _is_segment(name):
+            start = name[:_NAME_LENGTH]
+            if len(name) == _NAME_LENGTH or (_is_segment(start) and start > last):
+                misnamed.append(name)
+    return names, misnamed
+
+
+def _is_segment(name: str) -> bool:
+    digits = name.removeprefix(_NAME_PREFIX)
+    return len(name) == _NAME_LENGTH and len(digits) == 16 and not set(digits) - set("0123456789abcdef") and int(digits, 16) > 0
 
 
 def scan(disk: Disk, directory: str) -> Scan:
