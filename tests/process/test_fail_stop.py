@@ -250,6 +250,21 @@ def test_nodes_whose_disks_are_full_answer_reads_and_go_on_when_there_is_room(
     reader.close()
 
 
+def test_what_a_full_disk_lacks_is_missed_in_its_backup(three: tuple[Ensemble, list[Faults]], tmp_path: Path) -> None:
+    """The node serves it all the same, since the others have stored it."""
+    ensemble, faults = three
+    node = ensemble.followers()[0]
+    writer = Writer(node, "lacked")
+    faults[node.number - 1].begin("write", "/log/log.", ENOSPC)
+    assert writer.write(3)
+    command = ("backup", str(node.data_dir), str(tmp_path / "today"))
+    assert "the newest writes may be missing" in fastzk(tmp_path, *command, code=1).stderr
+    faults[node.number - 1].end()
+    assert fastzk(tmp_path, *command).stderr == ""
+    assert fastzk(tmp_path, "--data-dir", str(tmp_path / "today"), "get", writer.acknowledged[-1]).stdout == "x" * 100
+    writer.close()
+
+
 def test_a_node_that_a_full_disk_keeps_from_ending_in_order_ends(one: tuple[Ensemble, Faults]) -> None:
     ensemble, faults = one
     node = ensemble.node(1)

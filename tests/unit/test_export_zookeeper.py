@@ -87,7 +87,7 @@ def test_a_node_that_still_runs_is_told(tmp_path: Path, capfd: pytest.CaptureFix
     assert export(str(data), f"{tmp_path}/zk1") == 1
     said = capfd.readouterr().err
     assert "the node runs, and what clients write from now on is not in it" in said
-    assert "the node does not hear what is committed" in said
+    assert "the node does not hear or store what is committed" in said
     note_committed(data, claim.uid, LAST_INDEX)
     assert export("--restore", str(data), f"{tmp_path}/zk2") == 0
     assert capfd.readouterr().err == ""

@@ -63,6 +63,14 @@ def test_of_a_node_that_runs_only_what_is_committed_counts(tmp_path: Path, impat
     claim.close()
 
 
+def test_a_node_that_serves_more_than_its_log_holds_is_told(tmp_path: Path, impatient: None) -> None:
+    path = make_directory(tmp_path / "data", committed_index=LAST)
+    logged = read_state(str(path)).end.last_zxid
+    claim = DataDirectory.claim(str(path), NODE_ID, (1, 2, 3), MEMBERS.encode())
+    assert [read_state(str(path), served_zxid=zxid).is_cut_off for zxid in (logged, logged + 1)] == [False, True]
+    claim.close()
+
+
 def test_a_node_that_runs_is_waited_for_until_it_has_noted_what_it_holds(tmp_path: Path) -> None:
     path = make_directory(tmp_path / "data", committed_index=3)
     claim = DataDirectory.claim(str(path), NODE_ID, (1, 2, 3), MEMBERS.encode())

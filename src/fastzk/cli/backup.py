@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from fastzk.storage.stored_state import StoredState
 
 COPY_BYTES = 1 << 20
-CUT_OFF = "fastzk: the node does not hear what is committed, so the newest writes may be missing; take those of another node"
+CUT_OFF = "fastzk: the node does not hear or store what is committed, so the newest writes may be missing; ask another node"
 
 
 def _named_file(context: click.Context, parameter: click.Parameter, text: str) -> Path:
@@ -41,27 +41,28 @@ def _named_file(context: click.Context, parameter: click.Parameter, text: str) -
 def backup(connection: Connection, data_dir: str, file: Path) -> int:
     """Writes all that the node of DATA_DIR holds to FILE, whether it runs or not; only you can read that.
 
-    One that is there is replaced once all is written.  Gives 1 when the node runs and is cut off: FILE has what it had last."""
-    from fastzk.node.admin.outside_query import says_it_does_not_serve
+    One that is there is replaced once all is written.
+
+    Gives 1 when the node runs and is cut off, or its disk lags: FILE has what it had last."""
+    from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.steady_file import SteadyFile
-    from fastzk.storage.stored_state import write_backup
+    from fastzk.storage.stored_state import write_state
 
     # Meanwhile the tree is in memory twice.  Where that is too much, this is to end, and not the node.
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")
-    is_left_out = says_it_does_not_serve(data_dir)
     is_stream = str(file) == "-"
     if is_stream:
         if sys.stdout.isatty():
             raise click.UsageError("a backup is nothing to look at: name a FILE, or send it on")
-        state = write_backup(data_dir, sys.stdout.buffer)
+        write_state(state := read_newest(data_dir), sys.stdout.buffer)
         sys.stdout.buffer.flush()
     else:
         with replacing(file) as whole:
             is_regular = stat.S_ISREG(os.fstat(whole.fileno()).st_mode)
             writer = SteadyFile if is_regular else BufferedWriter
             with writer(FileIO(whole.fileno(), "w", closefd=False)) as target:
-                state = write_backup(data_dir, target)
+                write_state(state := read_newest(data_dir), target)
                 target.flush()
                 if is_regular:
                     os.fsync(target.fileno())
@@ -71,7 +72,7 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
         click.echo(f"fastzk: {text}", err=True)
     else:
         connection.say({"file": str(file), "znodes": znodes, "zxid": zxid, "time_ms": time_ms}, f"{file}: {text}")
-    if is_left_out or state.is_cut_off:
+    if state.is_cut_off:
         click.echo(CUT_OFF, err=True)
         return 1
     return 0

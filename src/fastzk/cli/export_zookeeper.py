@@ -38,11 +38,11 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
 
     Give each server of the new ensemble a copy of TARGET before the first one starts.
 
-    Gives 1 when the node runs and is cut off: TARGET has what it had last."""
-    from fastzk.node.admin.outside_query import says_it_does_not_serve
+    Gives 1 when the node runs and is cut off, or its disk lags: TARGET has what it had last."""
+    from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.data_directory import IDENTITY_NAME
     from fastzk.storage.new_history import begin_history, epoch_above
-    from fastzk.storage.stored_state import is_in_use, read_state
+    from fastzk.storage.stored_state import is_in_use
     from fastzk.zookeeper._snapshot_writer import SnapshotWriter
     from fastzk.zookeeper.new_directory import PIECE_BYTES, check_target, write_directory
 
@@ -51,8 +51,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
         data += "/fastzk"  # the dataDir of a zoo.cfg was meant
     with suppress(OSError):  # where memory is short this is to end, and not the node
         Path("/proc/self/oom_score_adj").write_text("1000")
-    is_left_out = says_it_does_not_serve(data)
-    state = read_state(data)
+    state = read_newest(data)
     zxid, time_ms = state.end.last_zxid, state.end.last_time_ms
     if restore:
         begin_history(state, state.members)
@@ -73,7 +72,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
             "that servers can begin with later there is --restore",
             err=True,
         )
-    if is_left_out or state.is_cut_off:
+    if state.is_cut_off:
         click.echo(CUT_OFF, err=True)
         return 1
     return 0

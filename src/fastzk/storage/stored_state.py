@@ -43,6 +43,7 @@ CHAIN_BYTES = 8
 # A node notes what is committed once in FLOOR_TICKS; one that is cut off from the others has nothing new to note.
 FLOOR_WAIT_S = 2.2 * limits.FLOOR_TICKS * limits.TICK_MS / 1000
 FLOOR_POLL_S = 0.05
+LOG_POLL_S = 0.25  # each look reads two segments
 # A node may remove the oldest files, or start, while its directory is read; then it is read once more.
 TRIES = 5
 
@@ -66,7 +67,7 @@ class StoredState:
     committed_index: int = 0
     # What keeps the log from going on behind `end`, though something should be there.
     damage: LogDamaged | None = None
-    # The node runs, and did not hear in time whether what its log holds behind `end` is committed.
+    # The node runs, and newer writes may be missing: it did not hear in time whether they are committed, or has not stored them.
     is_cut_off: bool = False
 
     def apply(self, block: Payload) -> bool:
@@ -90,10 +91,11 @@ class StoredState:
         return meta_of(encoder, self.end, history=self.history, membership=self.members.encode(), chain=chain)
 
 
-def read_state(path: str, *, is_salvage: bool = False) -> StoredState:
+def read_state(path: str, *, is_salvage: bool = False, served_zxid: int = 0) -> StoredState:
     """Of a data directory, or of a file with a backup.  Raises StateDamaged, or OSError.
 
-    is_salvage: of a damaged log its right beginning will do, and `damage` says what ends it."""
+    is_salvage: of a damaged log its right beginning will do, and `damage` says what ends it.
+    served_zxid: what its node has applied, which the disks of others may have made committed."""
     if not os.path.isdir(path):
         file = RealFile(path, os.O_RDONLY)
         try:
@@ -103,7 +105,7 @@ def read_state(path: str, *, is_salvage: bool = False) -> StoredState:
     for is_last in [*[False] * (TRIES - 1), True]:
         was_running = is_in_use(path)
         try:
-            state = read_directory(_Unchanged(), path, is_running=was_running)
+            state = read_directory(_Unchanged(), path, is_running=was_running, served_zxid=served_zxid)
             if state.damage is not None and not is_salvage:
                 raise state.damage
         except (FileNotFoundError, SnapshotDamaged, LogDamaged, VoteDamaged, TextDamaged, IdentityError, MembersError) as error:
@@ -180,12 +182,12 @@ class _Unchanged(RealDisk):
         """What the kernel knows counts, as for the node."""
 
 
-def read_directory(disk: Disk, path: str, *, is_running: bool) -> StoredState:
+def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int = 0) -> StoredState:
     """One try.  Raises what the files' readers do; `damage` says what is wrong with the log."""
     node_id, uid = whose(disk, path)
     log_path = f"{path}/{LOG_NAME}"
     vote = VoteFile(disk, path, uid)
-    is_cut_off = is_running and not _await_floor(disk, log_path, vote)
+    is_cut_off = is_running and not _await_floor(disk, log_path, vote, served_zxid)
     try:
         epoch, _ = vote.load()
     except VoteDamaged as damage:
@@ -203,14 +205,18 @@ def read_directory(disk: Disk, path: str, *, is_running: bool) -> StoredState:
     return state
 
 
-def _await_floor(disk: Disk, log_path: str, vote: VoteFile) -> bool:
-    """Waits until the node has noted as committed what its log holds by now; False if it did not in time."""
+def _await_floor(disk: Disk, log_path: str, vote: VoteFile, served_zxid: int) -> bool:
+    """Waits until the node has logged what it serves, and noted as committed what its log holds then; False if not in time."""
+    ends_s = time.monotonic() + FLOOR_WAIT_S
     # The last segment may be in the making, and say nothing yet.
-    logged = examine(disk, log_path, segment_names(disk, log_path)[-2:]).end.last_index
+    while (end := examine(disk, log_path, segment_names(disk, log_path)[-2:]).end).last_zxid < served_zxid:
+        if time.monotonic() >= ends_s:
+            return False
+        time.sleep(LOG_POLL_S)
     ends_s = time.monotonic() + FLOOR_WAIT_S
     while time.monotonic() < ends_s:
         vote.load()
-        if vote.committed_index >= logged:
+        if vote.committed_index >= end.last_index:
             return True
         time.sleep(FLOOR_POLL_S)
     return False

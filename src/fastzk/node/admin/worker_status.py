@@ -51,7 +51,7 @@ class WorkerStatus:
         """Tells, or does, what another worker or a word asks for (queries.py), piece by piece; nothing for others."""
         match what:
             case queries.SERVING:
-                yield json.dumps([self._server.is_serving, self._is_read_only()]).encode()
+                yield json.dumps([self._server.is_serving, self._is_read_only(), self._server.handled_zxid]).encode()
             case queries.CONNECTIONS:
                 yield from self._connections()
             case queries.WATCH_COUNTS:

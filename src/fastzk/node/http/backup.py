@@ -1,6 +1,6 @@
 """Backups over HTTP: what `fastzk backup` writes, made by a process of its own and passed on as it comes.
 
-    admin port --starts--> python -m fastzk.node.http.backup DATA_DIR --pipe--> client
+    admin port --starts--> python -m fastzk.node.http.backup DATA_DIR SERVED_ZXID --pipe--> client
 
 That process says "ZXID SIZE" in a line, and then the backup; what keeps it from that it says on stderr.
 Rules: there is one at a time, since each takes as much memory as the node's tree.  It steps back as the admin port does, and where
@@ -27,7 +27,7 @@ from fastzk.storage.stored_state import StateDamaged, read_state, write_state
 # For a client to take all of it: so long he keeps others waiting.
 BACKUP_S = 3600.0
 PIECE_BYTES = 64 << 10
-CUT_OFF = "this node does not hear what is committed, so the newest writes would be missing; ask another node"
+CUT_OFF = "this node does not hear or store what is committed, so the newest writes would be missing; ask another node"
 
 logger = logging.getLogger("fastzk.admin")
 
@@ -47,19 +47,19 @@ class Backups:
         self._data_dir = data_dir
         self._is_busy = False
 
-    async def answer(self) -> Answer:
-        """Makes one and sends it, with ZooKeeper's headers.  Raises BackupError."""
+    async def answer(self, served_zxid: int = 0) -> Answer:
+        """Makes one that has all up to there and sends it, with ZooKeeper's headers.  Raises BackupError."""
         if self._is_busy:
             raise BackupError(HTTPStatus.TOO_MANY_REQUESTS, "a backup is being made; ask again when it is done")
-        pieces = self._pieces()
+        pieces = self._pieces(served_zxid)
         zxid, size = (await anext(pieces)).decode().split()  # what has begun ends its process, however it is left
         headers = [("last_zxid", zxid), ("snapshot_size", size), ("Content-Length", size)]
         return Answer(HTTPStatus.OK, pieces, "application/octet-stream", headers, BACKUP_S)
 
-    async def _pieces(self) -> AsyncGenerator[bytes, None]:
+    async def _pieces(self, served_zxid: int) -> AsyncGenerator[bytes, None]:
         """The line with zxid and size, and then the backup."""
         self._is_busy = True
-        command = [sys.executable, "-P", "-m", __name__, self._data_dir]
+        command = [sys.executable, "-P", "-m", __name__, self._data_dir, str(served_zxid)]
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         assert process.stdout is not None
         assert process.stderr is not None
@@ -97,9 +97,9 @@ class _Measure(io.BytesIO):
         return len(piece)
 
 
-def write_sized_backup(data_dir: str, stream: IO[bytes]) -> None:
+def write_sized_backup(data_dir: str, stream: IO[bytes], served_zxid: int = 0) -> None:
     """Writes the line that says what the backup is, and the backup.  Raises StateDamaged or OSError."""
-    state, measure = read_state(data_dir), _Measure()
+    state, measure = read_state(data_dir, served_zxid=served_zxid), _Measure()
     if state.is_cut_off:
         raise StateDamaged(CUT_OFF)
     write_state(state, measure)
@@ -108,14 +108,14 @@ def write_sized_backup(data_dir: str, stream: IO[bytes]) -> None:
     stream.flush()
 
 
-def _main(data_dir: str) -> int:
+def _main(data_dir: str, served_zxid: str) -> int:
     """The process that makes one.  Gives its exit status."""
     set_name("fzk-backup")
     die_with_parent(os.getppid())
     with contextlib.suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")
     try:
-        write_sized_backup(data_dir, sys.stdout.buffer)
+        write_sized_backup(data_dir, sys.stdout.buffer, int(served_zxid))
     except (StateDamaged, OSError) as error:
         print(error, file=sys.stderr)
         return 1

@@ -92,7 +92,7 @@ class Commands:
                 raise BackupError(HTTPStatus.SERVICE_UNAVAILABLE, "this node was started with --no-admin-snapshot")
             if facts.is_read_only or not facts.is_serving:
                 raise BackupError(HTTPStatus.SERVICE_UNAVAILABLE, CUT_OFF)
-            return await self._backups.answer()
+            return await self._backups.answer(facts.zxid)
         except BackupError as error:
             return _told(primary, {}, str(error), error.status)
 

@@ -44,7 +44,7 @@ class NodeView:
 
     def __init__(self, config: NodeConfig, arena: Arena, *, stats_fd: int, run_fd: int) -> None:
         self.node_id = config.node_id
-        self.data_dir = str(config.data_dir.resolve())
+        self.data_dir = str(config.data_dir)  # as the engine names it: what is above a relative one may be renamed
         self._stats = StatsPage(stats_fd)
         self._status = NodeStatus(
             arena,
@@ -98,7 +98,7 @@ class NodeView:
                     await asyncio.sleep(POLL_S)
                     gathered.now_ms = monotonic_ms()
                 else:
-                    said.append(json.loads(text))
+                    said.append(json.loads(text)[:2])
         return said
 
     @property
