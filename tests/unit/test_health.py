@@ -42,6 +42,11 @@ def test_a_node_that_does_not_serve_says_why(engine: dict[str, int], answering: 
     assert ready(facts, answering, still_s) == (503, f"not ready: {reason}")
 
 
+def test_workers_without_descriptors_cannot_answer_and_are_not_said_to_have_ended() -> None:
+    facts = dataclasses.replace(LOOKING, open_descriptors=100, descriptors_max=100)
+    assert "have used up their 100 descriptors" in ready(facts, 0, 0)[1]
+
+
 def test_a_full_disk_is_named_and_keeps_clients_only_from_a_node_that_is_alone() -> None:
     full = {"disk_full": 1, "ticks": 9, "leader_id": 2}
     alone = dataclasses.replace(FACTS, is_serving=True, mode="standalone", engine=FACTS.engine | full)

@@ -44,6 +44,8 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
     if facts.engine["ticks"] and not facts.engine["disk_full"]:
         if still_s > 1:
             return f"the engine has stood still for {still_s} s"
+        if not answering and facts.open_descriptors >= facts.descriptors_max:
+            return f"its workers have used up their {facts.descriptors_max} descriptors; allow more (ulimit -n, LimitNOFILE)"
         if not answering:
             return "no worker answers; they are started anew when they have ended"
     return why_not_serving(facts)

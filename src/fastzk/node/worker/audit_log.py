@@ -184,7 +184,7 @@ class Auditor:
             return
         who = session.who.get(attach_zxid, ())
         ip = next((each.id for each in who if each.scheme == "ip"), "")
-        users = ",".join(_user(each) for each in who)
+        users = ",".join(dict.fromkeys(map(_user, who)))
         for is_good, told in _told(op, request, err, body):
             yield is_good, _line(f"{session_id:#x}", users, ip, result="success" if is_good else "failure", **told)
 
