@@ -1,15 +1,19 @@
-"""Goal: a node goes on where it is started: with fewer cores than at first, in a removed directory, without sockets in its own.
+"""Goal: a node goes on where it is started: with fewer cores than at first, among directories that are removed or renamed, on a
+file system without sockets; and it ends in order with its terminal.
 
 Method: real nodes.  The supervisor's set of cores is made smaller, and a worker killed; DATA/run leads to a directory of /proc,
 where nothing can be made."""
 
 import os
+import shutil
+import signal
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 import zmq
 
-from fastzk.testing.ensemble import Ensemble, four_letter_word, wait_for
+from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, wait_for
 
 pytestmark = pytest.mark.process
 
@@ -38,6 +42,45 @@ def test_the_directory_that_it_was_started_in_may_be_removed(tmp_path: Path, mon
         assert node.worker_pids() == workers
         assert node.stop() == 0
         ensemble.restart(node)
+
+
+def test_what_is_above_a_relative_data_directory_may_be_renamed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (above := tmp_path / "above").mkdir()
+    monkeypatch.chdir(above)
+    admin = f"127.0.0.1:{free_ports(1)[0]}"
+    with Ensemble(1, tmp_path, ["--workers", "1", "--data-dir", "data", "--admin", admin, "--4lw-whitelist", "*"]) as ensemble:
+        urlopen(f"http://{admin}/health/live", timeout=SECONDS).close()
+        above.rename(tmp_path / "other")
+        with urlopen(f"http://{admin}/metrics", timeout=SECONDS) as answer:
+            assert b"fastzk_disk_free_bytes" in answer.read()
+        assert "datadir_size: 0" not in four_letter_word(ensemble.node(1).zk, "dirs")
+
+
+def test_sockets_that_are_cleaned_away_are_made_anew(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble:
+        node = ensemble.node(1)
+        run = node.data_dir / "run"
+        shutil.rmtree(run)
+        (run / "lost+found").mkdir(parents=True)
+        wait_for(lambda: (run / "ask-worker1").exists() and node.mode(), SECONDS, "it to serve again")
+        assert "the sockets were removed" in node.log_tail()
+
+
+@pytest.mark.parametrize("prefix", [[], ["nohup"]], ids=["plain", "nohup"])
+def test_a_terminal_that_is_closed_ends_it_in_order_but_under_nohup(tmp_path: Path, prefix: list[str]) -> None:
+    ensemble = Ensemble(1, tmp_path, ["--workers", "1"])
+    node = ensemble.node(1)
+    node.prefix = prefix
+    with ensemble:
+        pids = node.pids()
+        os.killpg(pids[0], signal.SIGHUP)
+        if prefix:
+            assert (node.mode(), node.pids()) == ("standalone", pids)
+            ignored = Path(f"/proc/{pids[0]}/status").read_text().partition("SigIgn:")[2].split()[0]
+            assert int(ignored, 16) >> (signal.SIGHUP - 1) & 1
+        else:
+            assert node.wait_end() == 0
+            assert "node 1 ends at zxid" in node.log_tail()
 
 
 def test_cores_that_are_taken_away_are_left(tmp_path: Path) -> None:

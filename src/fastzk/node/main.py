@@ -63,7 +63,7 @@ A three-node ensemble on one machine (each command in its own terminal):
   fastzk-node --id 2 --peers $PEERS --zk 127.0.0.1:2182 --native 127.0.0.1:2282 --data-dir data/2
   fastzk-node --id 3 --peers $PEERS --zk 127.0.0.1:2183 --native 127.0.0.1:2283 --data-dir data/3
 
-Exit status: 0 ended by SIGTERM or SIGINT; 1 a failure, told on stderr; 2 a mistake in the options or the data directory.
+Exit status: 0 ended by SIGTERM, SIGINT or SIGHUP; 1 a failure, told on stderr; 2 a mistake in the options or the data directory.
 """
 
 

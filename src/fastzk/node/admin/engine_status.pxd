@@ -4,6 +4,7 @@
 cdef class EngineStatus:
     cdef object _arena
     cdef object _asks
+    cdef bint _is_socket_gone
     cdef object _page
     cdef readonly object loads
     cdef long long _ticks

@@ -36,6 +36,7 @@ class EngineStatus:
     def __init__(self, setup: EngineSetup, arena: Arena) -> None:
         self._arena = arena
         self._asks = Queries(setup.run_fd, ENGINE)
+        self._is_socket_gone = False
         self._page = StatsPage(setup.stats_fd)
         self.loads = ClientCounts(setup.config, self._page)
         self._ticks = self._leader_since_ms = 0
@@ -56,6 +57,11 @@ class EngineStatus:
     def fd(self) -> int:
         """What to poll for input."""
         return self._asks.fileno()
+
+    def is_out_of_reach(self) -> bool:
+        """Whether somebody has removed its socket; not at the first look, since he may be removing all of the data directory."""
+        was_gone, self._is_socket_gone = self._is_socket_gone, not self._asks.has_name()
+        return was_gone and self._is_socket_gone
 
     def began_to_lead(self, now_ms: int) -> None:
         """This node leads from now on."""

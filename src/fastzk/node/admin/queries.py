@@ -32,7 +32,7 @@ ENGINE = "engine"
 # What may be asked.
 CONNECTIONS, SESSIONS, RESET, RESET_CONNECTIONS = "connections", "sessions", "reset", "reset connections"
 WATCHES, WATCHED_PATHS, WATCH_COUNTS = "watches", "watched paths", "watch counts"
-SERVING = "serving"  # whether it serves clients, and whether only those who read: of a worker
+SERVING = "serving"  # whether it serves clients, whether only those who read, and as of which zxid: of a worker
 
 DATAGRAM_BYTES_MAX = 4096
 # Datagrams taken in one go.
@@ -105,6 +105,10 @@ class Queries:
     def fileno(self) -> int:
         """What to poll for input."""
         return self._socket.fileno()
+
+    def has_name(self) -> bool:
+        """False when somebody has removed it."""
+        return os.path.lexists(self._path(self.name))
 
     def names(self) -> list[str]:
         """Of the processes that have a socket; some may have ended."""

@@ -243,6 +243,8 @@ class Engine:
             self._tell_load()
         if self._ticks % limits.PRESENT_TICKS == 0:
             check_still_there(str(self._config.data_dir))
+            if self._tells.is_out_of_reach():
+                raise StartAnew(f"{self._config.data_dir}/run: the sockets were removed by which its processes ask each other")
             self._workers.tend()
 
     def _publish(self) -> None:

@@ -14,8 +14,9 @@ from fastzk.node.process._prctl import set_death_signal, set_task_name
 def fork() -> int:
     """As os.fork(), but the child has none of its parent's handlers, with which it would not notice a signal.
 
-    SIGTERM ends it until it has a handler of its own.  Ctrl-C does not: the supervisor says when to end."""
-    handlers = {signal.SIGCHLD: signal.SIG_DFL, signal.SIGTERM: signal.SIG_DFL, signal.SIGINT: signal.SIG_IGN}
+    SIGTERM ends it until it has a handler of its own.  Ctrl-C and a closed terminal do not: the supervisor says when to end."""
+    handlers = {signal.SIGCHLD: signal.SIG_DFL, signal.SIGTERM: signal.SIG_DFL}
+    handlers |= {signal.SIGINT: signal.SIG_IGN, signal.SIGHUP: signal.SIG_IGN}
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, handlers)
     try:
         pid = os.fork()

@@ -3,20 +3,26 @@
     text    2026-12-23 16:26:48.746 INFO    fastzk.engine: node 1 leads epoch 0x1
     json    {"time": "2026-12-23T16:26:48.746+00:00", "level": "info", "area": "engine", "message": "node 1 leads epoch 0x1"}
 
-Rule: with json each line is an object, that of an error too which ends the node."""
+Rule: with json each line is an object, that of an error too which ends the node.
+Rule: nobody waits for a reader that has stopped, nor ends for one that has gone: lines are dropped, and counted."""
 
 from __future__ import annotations
 
 import json
 import logging
+import os
+import select
 import sys
 import time
-from typing import Any
+from typing import Any, TextIO
 
 from fastzk.config import parse_log_levels
 
 _ROOT = "fastzk."
 _END = "fastzk-node"  # who says why the node ends: people know errors of a command by its name
+
+# For a reader that is slow; one that has missed it is not waited for until it has taken a line again.
+READER_MS = 50
 
 _end = logging.getLogger(_END)
 
@@ -48,9 +54,43 @@ class _Json(logging.Formatter):
         return json.dumps(said, ensure_ascii=False)
 
 
+class _Stderr(logging.Handler):
+    """Writes what is taken without a long wait."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._dropped = 0
+
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            text = f"{self.format(record)}\n"
+        except Exception:
+            self.handleError(record)
+            return
+        if self._dropped:
+            told = "%d lines of process %d are missing before this one: stderr did not take them"
+            missing = logging.LogRecord(f"{_ROOT}node", logging.WARNING, "", 0, told, (self._dropped, os.getpid()), None)
+            text = f"{self.format(missing)}\n{text}"
+        self._dropped = 0 if put(sys.stderr, text, 0 if self._dropped else READER_MS) else self._dropped + 1
+
+
+def put(stream: TextIO | None, text: str, wait_ms: int = READER_MS) -> bool:
+    """Writes past the stream's buffer; False when not all was taken.  Others share the descriptor, so it stays a blocking one."""
+    if stream is None:
+        return False
+    left, poller = text.encode(stream.encoding, "backslashreplace"), select.poll()
+    try:
+        poller.register(stream, select.POLLOUT)
+        while left and poller.poll(wait_ms):
+            left = left[os.write(stream.fileno(), left[: select.PIPE_BUF]) :]  # so much a pipe with room takes at once
+    except OSError:
+        return False
+    return not left
+
+
 def set_up(log_format: str, levels: str) -> None:
     """Before anything is said.  levels: as --log-level has them."""
-    handler = logging.StreamHandler()
+    handler = _Stderr()
     handler.setFormatter(_Json() if log_format == "json" else _Text())
     root, areas = parse_log_levels(levels)
     logging.basicConfig(level=root, handlers=[handler])

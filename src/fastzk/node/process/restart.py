@@ -44,6 +44,4 @@ class Restarts:
     def execute(self) -> NoReturn:
         """This process begins again from its first line."""
         environment = {**os.environ, VARIABLE: ",".join(map(str, self._at_ms))}
-        sys.stdout.flush()
-        sys.stderr.flush()
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)

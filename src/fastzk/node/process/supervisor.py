@@ -61,7 +61,7 @@ HANDOVER_S = 3.0
 # Of an engine.  One that still reads its files has nothing to hand over, and is ended by the signal itself.
 ENDED_AS_TOLD = (0, -signal.SIGTERM, STATUS_RESTART)
 # They wait while a node starts itself anew: between two programs nobody handles them.
-ENDING_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+ENDING_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 # A node that a full disk has ended looks so often for room, and starts anew when there is so much: a file of the log, and more.
 FULL_S = 1.0
@@ -166,7 +166,7 @@ class Supervisor:
         raise IdentityError(f"{config.data_dir}: {reason}")
 
     def run(self) -> int:
-        """Runs until SIGTERM, SIGINT or the engine's end.  Gives the exit status.
+        """Runs until one of ENDING_SIGNALS or the engine's end.  Gives the exit status.
 
         Does not return when the engine asked to be started anew: then this process begins again."""
         child.raise_descriptor_limit()
@@ -179,7 +179,8 @@ class Supervisor:
             self._wakeup_write.setblocking(False)
             signal.set_wakeup_fd(self._wakeup_write.fileno(), warn_on_full_buffer=False)
             for number in (signal.SIGCHLD, *ENDING_SIGNALS):
-                signal.signal(number, self._on_signal)
+                if number != signal.SIGHUP or signal.getsignal(number) is not signal.SIG_IGN:  # by nohup
+                    signal.signal(number, self._on_signal)
             selector.register(self._wakeup, selectors.EVENT_READ)
             selector.register(self._ready_fd, selectors.EVENT_READ)
             self._engine_pid = self._fork("engine", self._run_engine)
@@ -267,8 +268,6 @@ class Supervisor:
     # --- children
 
     def _fork(self, name: str, body: Callable[[], None]) -> int:
-        sys.stdout.flush()
-        sys.stderr.flush()
         pid = child.fork()
         if pid:
             return pid
@@ -298,8 +297,6 @@ class Supervisor:
         except BaseException:
             log.say_fault()
         finally:
-            sys.stdout.flush()
-            sys.stderr.flush()
             os._exit(status)
 
     def _run_engine(self) -> None:
@@ -341,7 +338,7 @@ class Supervisor:
                 timeout_max_ms=config.session_timeout_ms_max,
                 places=config.workers,
                 run_fd=self._run_fd,
-                data_dir=str(config.data_dir.resolve()),
+                data_dir=str(config.data_dir),
                 words=sorted(config.words),
                 conf=config_lines(config),
                 voter_count=len(config.voters),
@@ -542,8 +539,7 @@ class Supervisor:
         if config.log_format == "json":
             logger.info("%s", text)
         else:
-            sys.stdout.write(f"{text}\n")  # in one piece: the log may go to the same file
-            sys.stdout.flush()
+            log.put(sys.stdout, f"{text}\n")
 
     def _told(self, name: str, address: Address) -> str:
         """Where it listens; for a name its addresses, too."""
@@ -556,7 +552,8 @@ def _open_emptied(path: Path) -> int:
     locked, so nobody uses it but a backup, for a moment."""
     path.mkdir(mode=0o700, exist_ok=True)
     for left in path.iterdir():
-        left.unlink(missing_ok=True)
+        if left.is_socket():
+            left.unlink(missing_ok=True)
     return os.open(path, os.O_RDONLY | os.O_DIRECTORY)
 
 
