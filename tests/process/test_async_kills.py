@@ -34,8 +34,8 @@ def test_workers_go_on_while_leaders_are_killed(ensemble: Ensemble) -> None:
                 assert inside == 1, "two have the lock"
                 tokens.append(token)
                 if await queue.consume():
-                    done.append(item)
                     await Counter(client, "/sum").add(item)
+                    done.append(item)  # not before: with the last one all are cancelled
                 inside -= 1
 
     async def story() -> None:
