@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 import zmq
 
 from fastzk.config import Address
+from fastzk.testing.ensemble import free_ports
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.listen import listen
 from fastzk.transport.peer_links import Links
@@ -25,11 +26,7 @@ class Pair:
         self.tls = tls or {}
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.listeners: dict[int, socket.socket] = {}
-        self.peers: dict[int, Address] = {}
-        for node_id in (1, 2):
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", 0))
-                self.peers[node_id] = Address("127.0.0.1", probe.getsockname()[1])
+        self.peers = {node_id: Address("127.0.0.1", port) for node_id, port in enumerate(free_ports(2), 1)}
         self.heard: dict[Links, Heard] = {}
         self.one = self.start(1, incarnation=11)
         self.two = self.start(2, incarnation=22)
