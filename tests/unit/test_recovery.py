@@ -101,7 +101,7 @@ def test_what_is_right_is_taken_as_it_is(is_closed: bool, has_others: bool) -> N
 def test_a_copy_among_the_segments_is_no_loss_and_stays(has_others: bool) -> None:
     made = make_directory(BATCHES)
     first, *_, last = segments(made)
-    for name in (f"{first}~", f"{last}.bak", f"{last} (copy)", f"{LOG}/log.tar.gz", f"{LOG}/log.1"):
+    for name in (f"{first}~", f"{last}.bak", f"{last} (copy)", f"{LOG}/log.20261231.tar.zst", f"{LOG}/log.1"):
         made.disk.put(name, made.disk.content(last))
     before = made.disk.list(LOG)
     found = made.recover(has_others=has_others)

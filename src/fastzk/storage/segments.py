@@ -47,6 +47,7 @@ assert (_HEADER.size, _MARK.size) == (HEADER_SIZE, MARK_SIZE)
 
 _NAME_PREFIX = "log."
 _NAME_LENGTH = len(_NAME_PREFIX) + 16
+_DIGITS = frozenset("0123456789abcdef")
 FREE_PREFIX = "free."  # of a file that waits to be written over (_free_files.pxd)
 _ZEROS = bytes(READ_BYTES)
 
@@ -262,14 +263,15 @@ def sorted_out(listed: list[str]) -> tuple[list[str], list[str]]:
     for name in listed:
         if name.startswith(_NAME_PREFIX) and not _is_segment(name):
             start = name[:_NAME_LENGTH]
-            if len(name) == _NAME_LENGTH or (_is_segment(start) and start > last):
+            wrong_count = sum(letter not in _DIGITS for letter in name.removeprefix(_NAME_PREFIX))
+            if (len(name) == _NAME_LENGTH and wrong_count <= 1) or (_is_segment(start) and start > last):
                 misnamed.append(name)
     return names, misnamed
 
 
 def _is_segment(name: str) -> bool:
     digits = name.removeprefix(_NAME_PREFIX)
-    return len(name) == _NAME_LENGTH and len(digits) == 16 and not set(digits) - set("0123456789abcdef") and int(digits, 16) > 0
+    return len(name) == _NAME_LENGTH and len(digits) == 16 and not set(digits) - _DIGITS and int(digits, 16) > 0
 
 
 def scan(disk: Disk, directory: str) -> Scan:
