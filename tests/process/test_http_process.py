@@ -24,7 +24,7 @@ from kazoo.client import KazooClient
 from kazoo.security import make_acl, make_digest_acl
 
 from fastzk.node.security.certificates import subject_name
-from fastzk.storage.stored_state import write_backup
+from fastzk.storage.stored_state import read_state, write_state
 from fastzk.testing.ensemble import Ensemble, Node, free_ports, memory_bytes, process_name, wait_for
 from support.certificates import Authority, has_openssl
 
@@ -221,7 +221,7 @@ def test_a_backup_is_what_the_command_writes_and_for_who_is_named(disk: Path) ->
             client.set_acls("/", [make_acl("world", "anyone", all=True), make_digest_acl("ann", "secret", all=True)])
         status, taken, headers = found.fetch(1, "/commands/snapshot?streaming=true", ann)
         written = io.BytesIO()
-        state = write_backup(str(node.data_dir), written)
+        write_state(state := read_state(str(node.data_dir)), written)
         assert (status, taken) == (200, written.getvalue())
         assert (headers["last_zxid"], headers["snapshot_size"]) == (f"{state.end.last_zxid:#x}", str(len(taken)))
         assert found.get(1, "/commands/snapshot?streaming=false", ann)[0] == 400

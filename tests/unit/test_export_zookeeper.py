@@ -20,7 +20,7 @@ from fastzk.cli.program import run_line
 from fastzk.storage import stored_state
 from fastzk.storage.data_directory import DataDirectory
 from fastzk.storage.steady_file import SteadyFile
-from fastzk.storage.stored_state import read_state, write_backup
+from fastzk.storage.stored_state import read_state, write_state
 from fastzk.zookeeper._snapshot_writer import SnapshotWriter
 from support import _tree
 from support.snapshots import new_arena
@@ -54,7 +54,7 @@ def exported(target: Path) -> Snapshot:
 def test_a_directory_and_its_backup_give_the_same(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     data, backup = make_directory(tmp_path / "data"), tmp_path / "today"
     with backup.open("wb") as stream:
-        write_backup(str(data), stream)
+        write_state(read_state(str(data)), stream)
     before = {file: file.read_bytes() for file in data.rglob("*") if file.is_file()}
     assert export(str(data), f"{tmp_path}/zk1") == 0
     said = capfd.readouterr()

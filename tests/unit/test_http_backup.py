@@ -11,7 +11,7 @@ import pytest
 from fastzk.node.http.backup import CUT_OFF, BackupError, Backups, write_sized_backup
 from fastzk.storage import stored_state
 from fastzk.storage.data_directory import DataDirectory
-from fastzk.storage.stored_state import StateDamaged, write_backup
+from fastzk.storage.stored_state import StateDamaged, read_state, write_state
 from support.stored import MEMBERS, NODE_ID, make_directory
 
 SECONDS = 30.0
@@ -27,7 +27,7 @@ async def taken(backups: Backups) -> bytes:
 def test_who_leaves_at_any_time_keeps_nobody_from_the_next_one(tmp_path: Path) -> None:
     path = make_directory(tmp_path / "data", committed_index=3)
     expected = io.BytesIO()
-    write_backup(str(path), expected)
+    write_state(read_state(str(path)), expected)
 
     async def story() -> None:
         backups = Backups(str(path))

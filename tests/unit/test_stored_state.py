@@ -20,7 +20,7 @@ from fastzk.cli.stored import StoredConnection
 from fastzk.storage import stored_state
 from fastzk.storage.data_directory import DataDirectory
 from fastzk.storage.snapshot_file import HEADER_SIZE
-from fastzk.storage.stored_state import StateDamaged, read_state, write_backup, write_state
+from fastzk.storage.stored_state import StateDamaged, read_state, write_state
 from support.snapshots import contents
 from support.stored import ENTRIES, MEMBERS, NODE_ID, blocks, make_directory, note_committed, take_snapshot
 
@@ -35,7 +35,7 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def backup_of(path: Path) -> bytes:
     stream = io.BytesIO()
-    write_backup(str(path), stream)
+    write_state(read_state(str(path)), stream)
     return stream.getvalue()
 
 
@@ -156,5 +156,5 @@ def test_a_backup_that_finds_no_room_names_its_file_and_leaves_the_one_before(tm
     path, file = make_directory(tmp_path / "data"), tmp_path / "today"
     file.write_text("yesterday's")
     with pytest.raises(OSError, match=f"No space left on device: '{file}'"), replacing(file), open("/dev/full", "wb", 0) as full:
-        write_backup(str(path), full)
+        write_state(read_state(str(path)), full)
     assert file.read_text() == "yesterday's"

@@ -147,15 +147,6 @@ def write_state(state: StoredState, stream: IO[bytes]) -> None:
         encoder.close()
 
 
-def write_backup(directory: str, stream: IO[bytes]) -> StoredState:
-    """Writes what a data directory holds, once all of it is read; gives what that was.
-
-    Raises as read_state() and write_state()."""
-    state = read_state(directory)
-    write_state(state, stream)
-    return state
-
-
 def is_in_use(path: str) -> bool:
     """Whether a process has claimed a data directory."""
     try:

@@ -92,7 +92,7 @@ def environment() -> dict[str, str]:
 
 
 def _zmq_version() -> str:
-    """A node has no other use for the library, which would take megabytes of each worker, and a third of its start."""
+    """A node has no other use for the library, which would take megabytes of each worker, and a quarter of its start."""
     try:
         import zmq
     except (ImportError, OSError):  # there may be no descriptor left to read it with
