@@ -66,9 +66,9 @@ def expected_items(entry: Entry, outcome: Outcome, zxid: int, worker: int) -> It
     if entry.op in (CONFIG, REAP, CLOCK, RULES, ROOM):
         return
     is_expiry = entry.op == CLOSE_SESSION and entry.serial == 0
+    if is_expiry and outcome.err == 0 and outcome.step < 2 and not outcome.is_last_step:
+        yield Item(items.SESSION, zxid, session_id=entry.session_id, attach_zxid=zxid)
     if outcome.step:
-        if is_expiry and outcome.step == 1:
-            yield Item(items.SESSION, zxid, session_id=entry.session_id, attach_zxid=zxid)
         return
     is_ours = entry.node_id == NODE_ID and entry.worker == worker
     if is_ours and not is_expiry:

@@ -75,6 +75,7 @@ class Outcome(NamedTuple):
     changes: tuple[Change, ...] = ()
     is_repeat: bool = False  # answered with what it was answered the first time, and not done again
     step: int = 0  # of a session's end: 1 the first of several, 2 one that is neither the first nor the last
+    is_last_step: bool = False  # of several
 
 
 IGNORED = Outcome(None)
@@ -304,15 +305,14 @@ class Model:
         going = owned[: self.session_piece] if self.rules >= 3 else owned
         for _, path in going:
             changes += self._remove(path, now)
+        session = self.sessions[entry.session_id]
         if len(going) < len(owned):
-            session = self.sessions[entry.session_id]
-            step = 1 if session.timeout_ms else 2
-            session.timeout_ms, session.parts = 0, b""
+            step, session.timeout_ms, session.parts = 1 if session.timeout_ms else 2, 0, b""
             return Outcome(OK, b"", tuple(changes), step=step)
         del self.sessions[entry.session_id]
         if self.rules:
             self.past.ended.append((entry.session_id, now.zxid))
-        return Outcome(OK, b"", tuple(changes))
+        return Outcome(OK, b"", tuple(changes), is_last_step=not session.timeout_ms)
 
     def _mark(self, entry: EntryLike, now: Moment) -> Outcome:
         value = int.from_bytes(entry.body, "little", signed=entry.op == CLOCK)

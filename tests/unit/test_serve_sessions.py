@@ -295,6 +295,19 @@ def test_credentials_count_without_a_leader() -> None:
     assert client.server.identities(client.slot) == struct.pack(">i", 1) + packed(b"digest") + packed(b"user:hash")
 
 
+def test_who_closes_a_session_that_has_expired_is_not_told_that_it_has_closed_it() -> None:
+    """It would believe that its ephemerals had been there until then."""
+    node = Node(PATHS)
+    client = connected(node)
+    ((session_id, attach_zxid, _),) = node.machine.sessions()
+    node.propose(make_entry(CLOSE, b"", session_id, attach_zxid))
+    client.send(client.request(CLOSE, b""))
+    move(node)
+    assert node.machine.sessions() == []
+    assert write_errors(client) == []
+    assert client.server.state(client.slot) == CLOSING
+
+
 # --- an end in steps
 
 

@@ -456,9 +456,7 @@ class Client:
             ensure((err, body) == (0, frames.packed(asked.path)), "C3", f"{what}: {err}, {body!r}")
             self._judge.counts["syncs"] += 1
             return
-        # A node that lags takes a close for a session that has expired already, and answers it when it gets there.
-        has_expired = asked.op == CLOSE and self._judge.closed.get(self.session_id) == zxid and zxid not in self._judge.results
-        ensure(zxid > asked.floor_zxid or has_expired, "C4", f"{what}, asked when {asked.floor_zxid:#x} was told done")
+        ensure(zxid > asked.floor_zxid, "C4", f"{what}, asked when {asked.floor_zxid:#x} was told done")
         self._judge.write_answered(self.session_id, asked.xid, zxid, err, body)
         if asked.op == CREATE and err == 0 and asked.path.endswith(b"/s"):
             self._own.append(body[4:])

@@ -230,10 +230,7 @@ class Judge:
     def write_answered(self, session_id: int, xid: int, zxid: int, err: int, body: bytes) -> None:
         """A client hears what became of its write (C2, C3)."""
         heard = Result(session_id, xid, err, body)
-        if self._asked.get((session_id, xid)) == b"" and self.closed.get(session_id) == zxid:
-            found: Result | None = Result(session_id, xid, 0, b"")  # it asked for the end, whoever has brought it about
-        else:
-            found = self.results.get(zxid)
+        found = self.results.get(zxid)
         ensure(found == heard, "C3", f"at {zxid:#x} a client was told {heard}, the log says {found}")
         self.told_zxid = max(self.told_zxid, zxid)
 

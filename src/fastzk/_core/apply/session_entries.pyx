@@ -111,12 +111,12 @@ cdef int close_session_apply(arena_t *a, outbox_t *out, buffer_t *changes, ref_t
         left -= 1
     if a.header.gathered:
         parts_drop(a, entry.session_id)
+    if is_first and entry.serial == 0:          # it has expired: its connection ends, and a close on its way is not answered
+        outbox_session(out, now.zxid, entry.session_id, now.zxid)
     if session.first_ephemeral != 0:
         (<session_t *>arena_change(a, ref, sizeof(session_t))).timeout_ms = 0
         arena_write_end(a, now.zxid, now.index, now.time_ms)
         change_tell(changes, SESSION_ENDING, entry.session_id, entry.attach_zxid, 0)
-        if is_first and entry.serial == 0:
-            outbox_session(out, now.zxid, entry.session_id, now.zxid)
         return ERR_OK
     session_remove(a, ref)
     past_end_session(a, entry.session_id, now.zxid)

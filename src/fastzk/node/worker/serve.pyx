@@ -226,7 +226,7 @@ cdef class Server(Requests):
             slot = following
 
     cdef void take_closed(self, connection_t *c, int32_t slot, const item_t *item) noexcept nogil:
-        """Answers a close, if it is the next (Z5): an expiry that came first leaves reads unanswered, or answered as of later."""
+        """Answers a close that took steps, if nothing before it is unanswered (Z5)."""
         connection_release(c, item.zxid)
         if buffer_live(&c.handed) or buffer_live(&c.held):
             return
