@@ -28,8 +28,8 @@ def lines_of(path: Path) -> list[tuple[str, str]]:
 
 
 def do_all(node: Node) -> str:
-    """Each kind of change; gives the session."""
-    client = KazooClient(node.zk_host, auth_data=[("digest", "alice\nroot\t:secret")])
+    """Each kind of change, by one user with two passwords; gives the session."""
+    client = KazooClient(node.zk_host, auth_data=[("digest", f"alice\nroot\t:{password}") for password in ("old", "new")])
     client.start(SERVE_S_MAX)
     session = f"{client.client_id[0]:#x}"
     client.create("/a", b"1")

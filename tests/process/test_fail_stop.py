@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import sys
 import time
+import urllib.error
+import urllib.request
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -17,10 +19,11 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
+from kazoo.security import make_acl, make_digest_acl
 
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.segments import scan
-from fastzk.testing.ensemble import Ensemble, Node, monitored, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, free_ports, monitored, wait_for
 from support.command import fastzk
 
 pytestmark = pytest.mark.process
@@ -263,6 +266,28 @@ def test_what_a_full_disk_lacks_is_missed_in_its_backup(three: tuple[Ensemble, l
     assert fastzk(tmp_path, *command).stderr == ""
     assert fastzk(tmp_path, "--data-dir", str(tmp_path / "today"), "get", writer.acknowledged[-1]).stdout == "x" * 100
     writer.close()
+
+
+def test_what_a_full_disk_lacks_keeps_its_backup_from_being_sent_by_http(disk: Path, shim: Path) -> None:
+    ensemble, ports = Ensemble(3, disk), free_ports(3)
+    faults = [Faults(node, shim) for node in ensemble.nodes]
+    for node, port in zip(ensemble.nodes, ports, strict=True):
+        node.command += ["--admin", f"127.0.0.1:{port}"]
+    with ensemble:
+        node = ensemble.followers()[0]
+        url = f"http://127.0.0.1:{ports[node.number - 1]}/commands/snapshot"
+        request = urllib.request.Request(url, headers={"Authorization": "digest ann:secret"})
+        writer = Writer(node, "lacked")
+        writer.client.set_acls("/", [make_acl("world", "anyone", all=True), make_digest_acl("ann", "secret", all=True)])
+        faults[node.number - 1].begin("write", "/log/log.", ENOSPC)
+        assert writer.write(3)
+        with pytest.raises(urllib.error.HTTPError, match="503") as refused:
+            urllib.request.urlopen(request, timeout=2 * SECONDS)
+        assert b"the newest writes would be missing; ask another node" in refused.value.read()
+        faults[node.number - 1].end()
+        with urllib.request.urlopen(request, timeout=2 * SECONDS) as answer:
+            assert int(answer.headers["last_zxid"], 16) >= writer.client.exists(writer.acknowledged[-1]).czxid
+        writer.close()
 
 
 def test_a_node_that_a_full_disk_keeps_from_ending_in_order_ends(one: tuple[Ensemble, Faults]) -> None:
