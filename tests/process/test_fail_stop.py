@@ -290,6 +290,24 @@ def test_what_a_full_disk_lacks_keeps_its_backup_from_being_sent_by_http(disk: P
         writer.close()
 
 
+def test_a_follower_with_a_full_disk_is_no_spare_and_blames_nobody_else(three: tuple[Ensemble, list[Faults]]) -> None:
+    ensemble, faults = three
+    leader, node = ensemble.leader(), ensemble.followers()[0]
+    writer = Writer(leader, "spare")
+    writer.client.create("/large", bytes(1_000_000))
+    wait_for(lambda: monitored(leader.zk)["zk_synced_followers"] == "2", SECONDS, "both to count")
+    faults[node.number - 1].begin("write", "/log/log.", ENOSPC)
+    for _ in range(40):  # more than it takes without storing it
+        writer.client.set("/large", bytes(1_000_000))
+    wait_for(lambda: monitored(leader.zk)["zk_synced_followers"] == "1", SECONDS, "it to count no more")
+    wait_for(lambda: writer.write() and "serves nobody until" in node.log_tail(), 3 * SECONDS, "it to serve no more")
+    assert "s old; its disk is full" in node.log_tail()
+    assert "do the other nodes listen to it" not in node.log_tail()
+    faults[node.number - 1].end()
+    wait_for(lambda: monitored(leader.zk)["zk_synced_followers"] == "2", SECONDS, "it to count again")
+    writer.close()
+
+
 def test_a_node_that_a_full_disk_keeps_from_ending_in_order_ends(one: tuple[Ensemble, Faults]) -> None:
     ensemble, faults = one
     node = ensemble.node(1)

@@ -27,6 +27,7 @@ ALWAYS = (*ENSEMBLE, "standalone", "read-only", "looking")
 NEVER = ()
 # Of the engine's counters those that say which other nodes are heard of, by the lowest number that each has a bit for.
 HEARD = {"heard_first": 0, "heard_second": 64, "heard_third": 128, "heard_fourth": 192}
+FOREIGN = {name.replace("heard", "foreign"): first for name, first in HEARD.items()}  # and which are of another ensemble
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +65,7 @@ _SHARED = (
         Counter(ENGINE, name, GAUGE, "", f"the other nodes heard of, a bit for each from node {n} on", mntr=NEVER)
         for name, n in HEARD.items()
     ),
+    *(Counter(ENGINE, name, GAUGE, "", "the same of nodes of another ensemble", mntr=NEVER) for name in FOREIGN),
     Counter(ENGINE, "heard_unsound", GAUGE, "", "the voters among them that do not count yet", mntr=NEVER),
     Counter(ENGINE, "outside", GAUGE, "", "1 while its log, applied or not, has it as no member", mntr=NEVER),
     Counter(ENGINE, "founding", GAUGE, "", "1 while it waits for all voters, as at the first start of an ensemble", mntr=NEVER),
@@ -107,7 +109,7 @@ _SHARED = (
     Counter(LOOP, "accepted", COUNTER, "", "connections that were let in", "connection_request_count"),
     Counter(LOOP, "bytes_received", COUNTER, "bytes", "bytes from clients", "bytes_received_count"),
     Counter(LOOP, "bytes_sent", COUNTER, "bytes", "bytes to clients, events too", "response_bytes", mntr=NEVER),
-    Counter(ENGINE, "synced_followers", GAUGE, "", "voters that follow closely and count for a quorum", mntr=LEADER),
+    Counter(ENGINE, "synced_followers", GAUGE, "", "voters at most five seconds behind that count for a quorum", mntr=LEADER),
     Counter(NODE, "synced_non_voting_followers", GAUGE, "", "who has no vote is an observer: always 0", mntr=LEADER),
     Counter(ENGINE, "synced_observers", GAUGE, "", "observers that follow closely", mntr=ENSEMBLE),
     Counter(ENGINE, "learners", GAUGE, "", "other nodes that were heard of", mntr=LEADER),

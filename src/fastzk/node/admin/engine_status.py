@@ -9,12 +9,12 @@ from __future__ import annotations
 import json
 import time
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
 from fastzk.node.admin.counter_page import StatsPage
-from fastzk.node.admin.counters import HEARD
+from fastzk.node.admin.counters import FOREIGN, HEARD
 from fastzk.node.admin.elections import ElectionCounts
 from fastzk.node.admin.queries import ENGINE, RESET, SESSIONS, Queries, Question
 from fastzk.node.admin.upgrade import Upgrade
@@ -28,6 +28,7 @@ from fastzk.wire.maintenance_messages import Load
 
 # Of the sessions that expire together, in one piece.
 IDS_MAX = 4096
+SYNCED_MS = 5000  # a follower is synced while its disk has what was committed so long ago
 
 
 class EngineStatus:
@@ -50,6 +51,8 @@ class EngineStatus:
         self._request_bytes_max = setup.config.request_bytes_max
         # What was committed when this engine began; -1 until it is known.
         self._first_committed = -1
+        # When the committed index was looked at, and what it was; the first is the last of those that are SYNCED_MS old.
+        self._commits: deque[tuple[int, int]] = deque([(0, 0)])
         # Answers that are being given, a piece with each step.
         self._answering: deque[Iterator[None]] = deque()
 
@@ -94,13 +97,15 @@ class EngineStatus:
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
         *,
+        foreign: Sequence[int] = (),
         is_founding: bool = False,
         is_unheard: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were."""
+        did not count when they were, `foreign` those of another ensemble."""
         self._ticks += 1
-        close = set(heard) & set(peer.streaming())
+        due_index, matched = self._due_index(peer.committed_index, now_ms), peer.matched()
+        close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}
         voters = set(filter(peer.membership.has_voter, close))
         self._elections.look(peer.leader_id, peer.epoch, now_ms, is_own=peer.is_leading())
         if self._first_committed < 0:
@@ -138,9 +143,17 @@ class EngineStatus:
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,
         }
-        for name, first in HEARD.items():
-            values[name] = sum([1 << number - first for number in heard if first <= number < first + 64])
+        for names, numbers in ((HEARD, heard), (FOREIGN, foreign)):
+            for name, first in names.items():
+                values[name] = sum([1 << number - first for number in numbers if first <= number < first + 64])
         self._page.tell(values)
+
+    def _due_index(self, committed_index: int, now_ms: int) -> int:
+        """What was committed SYNCED_MS ago."""
+        self._commits.append((now_ms, committed_index))
+        while self._commits[1][0] <= now_ms - SYNCED_MS:
+            self._commits.popleft()
+        return self._commits[0][1]
 
     def _role(self, peer: Peer) -> int:
         if not self._has_peers:

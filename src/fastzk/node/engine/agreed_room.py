@@ -115,7 +115,7 @@ class AgreedRoom:
         room = free if free >= reserve else free + sum(map(self._disk.taken, self._directories))
         was_full, is_full = self._own.is_full, self._writer.lacks_room or room < reserve
         if self._writer.lacks_room and not self._is_waiting:
-            logger.warning("the disk is full: the log waits for room, and with it writes and new clients; reads go on")
+            logger.warning("the disk is full: the log waits for room, and with it writes and new clients; reads go on for now")
         elif is_full and not was_full:
             logger.warning("the disk is nearly full: %s", _of_what(room, reserve))
         elif was_full and not is_full:

@@ -114,7 +114,7 @@ class NodeCore:
         self.agreed_room = AgreedRoom(
             config.node_id, self.machine, arena, world.tree_bytes, world.disk, self.writer, store.directory
         )
-        self.worker_updates = WorkerUpdates(config, self.peer, self.machine, self.rejoining, world.workers, now_ms)
+        self.worker_updates = WorkerUpdates(config, self.peer, self.machine, self.rejoining, self.writer, world.workers, now_ms)
         self._read_index = ReadIndex(config.node_id, self.peer, self.machine, world)
         self.next_tick_ms = now_ms + limits.TICK_MS
         self._peer_addresses = PeerAddresses(config, self._logged_members, world.nodes)

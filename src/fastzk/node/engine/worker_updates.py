@@ -18,9 +18,11 @@ from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.worker_links import FOLLOWER, LEADER, LOOKING, OBSERVER, STANDALONE, NodeStatus
 from fastzk.raft.peer import Peer
 from fastzk.state.serving_state import ECHO_MS, ServingState
+from fastzk.storage.log import LogWriter
 
 ANSWER_MS = 500  # a client's last answer has left by then
 RESUMING_MS = 2000  # after a stop what a node has heard last may be of the time before, for so long
+DISK_FULL = "its disk is full"
 
 logger = logging.getLogger("fastzk.engine")
 
@@ -29,13 +31,14 @@ class WorkerUpdates:
     """One node's."""
 
     def __init__(
-        self, config: NodeConfig, peer: Peer, machine: Machine, rejoining: Rejoining, workers: Workers, now_ms: int
+        self, config: NodeConfig, peer: Peer, machine: Machine, rejoining: Rejoining, log: LogWriter, workers: Workers, now_ms: int
     ) -> None:
         self._config = config
         self._has_peers = bool(config.peers)
         self._peer = peer
         self._machine = machine
         self._rejoining = rejoining
+        self._log = log
         self._workers = workers
         self._serving_state = ServingState(config.leaderless_ms_max, now_ms)
         self._has_said_alone = False
@@ -167,7 +170,7 @@ class WorkerUpdates:
         self._has_said_late = self._serving_state.is_late
         node_id = self._config.node_id
         if self._serving_state.is_late:
-            slow = "its disk, its link or its processor is slower than the others'"
+            slow = DISK_FULL if self._log.lacks_room else "its disk, its link or its processor is slower than the others'"
             logger.warning(
                 "node %d serves nobody until it has caught up: what it has applied (%d of %d) is %.1f s old; %s",
                 node_id,
@@ -212,10 +215,11 @@ class WorkerUpdates:
             )
         elif self._serving_state.is_stuck:
             logger.warning(
-                "node %d does not get what is committed (applied %d of %d): do the other nodes listen to it?",
+                "node %d does not get what is committed (applied %d of %d): %s",
                 node_id,
                 self._machine.applied_index,
                 self._serving_state.heard_committed_index,
+                DISK_FULL if self._log.lacks_room else "do the other nodes listen to it?",
             )
         else:
             most, every = len(voters) // 2 + 1, ", ".join(map(str, voters))
