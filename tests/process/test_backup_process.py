@@ -189,6 +189,51 @@ def test_a_node_that_was_not_restored_keeps_the_others_from_beginning_without_th
         three.__exit__(None, None, None)
 
 
+def restore_anew(node: Node, file: Path) -> None:
+    """Ends a node, and starts it with the backup; what it had is in `former`, beside its data directory."""
+    node.stop()
+    shutil.rmtree(node.home / "former", ignore_errors=True)
+    node.data_dir.rename(node.home / "former")
+    fastzk(file.parent, "restore", str(file), *node.command[1:])
+    node.start()
+
+
+def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: Path, tmp_path: Path) -> None:
+    """They have one history.  Nodes of the first that run must not undo the second, nor one that returns keep it from electing."""
+    file = tmp_path / "today"
+    other = r"this one and node \d at \S+, node \d at \S+ are not of one ensemble, or not of one restore"
+    with Ensemble(3, disk) as three:
+        first, second, last = three.nodes
+
+        def says_so(node: Node) -> bool:
+            return bool(re.search(other, fastzk(tmp_path, "status", node.zk_host, code=1).stdout))
+
+        fastzk(tmp_path, "backup", str(first.data_dir), str(file))
+        for node in three.nodes:
+            restore_anew(node, file)
+        three.wait_all_serving()
+        with kazoo_client(last.zk_host, SESSION_S) as client:
+            for number in range(50):
+                client.create(f"/after-{number}")
+        restore_anew(first, file)
+        wait_for(lambda: "is of another restore of the same backup" in first.log_tail(), SERVE_S_MAX, "it to refuse the others")
+        wait_for(lambda: says_so(first), SERVE_S_MAX, "it to name both")
+        for node in (second, last):
+            restore_anew(node, file)
+        three.wait_all_serving()
+        assert "after" not in fastzk(tmp_path, "-s", three.native_hosts, "ls", "/").stdout
+        last.stop()
+        shutil.rmtree(last.data_dir)
+        (last.home / "former").rename(last.data_dir)
+        last.start()
+        wait_for(lambda: says_so(last), SERVE_S_MAX, "the one that is back to be alone")
+        for node in (first, second):
+            node.stop()
+            node.start()
+            wait_for(lambda: bool(first.mode() and second.mode()), SERVE_S_MAX, "the two to have a leader")
+        assert says_so(last)
+
+
 def test_one_worker_that_answers_is_enough_and_none_is_not(disk: Path, tmp_path: Path) -> None:
     with Ensemble(1, disk, ["--workers", "2"]) as ensemble:
         node = ensemble.node(1)

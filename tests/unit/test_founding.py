@@ -5,7 +5,7 @@ Method: stories of a few nodes that hear each other's words, and random orders o
 
 from random import Random
 
-from fastzk.state.founding import Founding, SoundState
+from fastzk.state.founding import Founding, SoundState, is_of_another_restore
 
 VOTERS = (1, 2, 3)
 
@@ -93,3 +93,19 @@ def test_who_begins_with_a_backup_founds_an_ensemble_with_his_like_only() -> Non
     for number in (2, 3):
         restored.on_message(number, number * 12, SoundState.NEW, {1: 11, 2: 24, 3: 36}, 700)
     assert restored.state is SoundState.SOUND
+
+
+def test_a_restored_node_listens_to_no_ensemble_that_was_founded_with_another_directory_of_its_number() -> None:
+    founders = {1: 11, 2: 22, 3: 33}
+    assert is_of_another_restore(1, 12, 9, {}, founders)
+    assert not is_of_another_restore(1, 11, 9, {}, founders), "it is one of them, and has not heard the last echo"
+    assert not is_of_another_restore(4, 44, 9, {}, founders), "an observer founds nothing"
+    assert not is_of_another_restore(1, 12, 9, {}, {}), "the other one came later"
+    assert not is_of_another_restore(1, 12, 0, {}, founders), "an empty one is to join"
+
+
+def test_ensembles_without_a_founder_in_common_are_two() -> None:
+    founders = {1: 11, 2: 22, 3: 33}
+    assert is_of_another_restore(1, 11, 0, founders, {1: 12, 2: 23, 3: 34})
+    assert not is_of_another_restore(1, 11, 0, founders, {1: 11, 2: 22, 3: 34}), "a directory was lost while they began"
+    assert not is_of_another_restore(1, 11, 0, founders, {})

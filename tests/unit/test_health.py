@@ -14,6 +14,7 @@ MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) +
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
 CONNECT = "can it connect to the other nodes?"
+FOREIGN = "are not of one ensemble, or not of one restore"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
 NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or have lost data"
 
@@ -29,6 +30,12 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),
         ({"heard_first": NODE_3 | NODE_4}, 1, 0, "no leader is known; an election is under way"),
         ({"heard_first": NODE_2 | NODE_3, "heard_unsound": 1}, 1, 0, "no leader is known; an election is under way"),
+        (
+            {"foreign_first": NODE_3 | NODE_4},
+            1,
+            0,
+            f"no leader is known, and 2 of 3 voters must be there: {NO_NODE_2}; this one and node 3 at zk3:2881 {FOREIGN}",
+        ),
         (
             {"heard_first": NODE_4},
             1,

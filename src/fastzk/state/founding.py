@@ -10,7 +10,8 @@
     REJOINING -> SOUND   this node has applied an entry that was proposed after its new life began (node/engine/core.py)
 
 An ensemble that is restored from a backup begins in the same way, with that instead of nothing.  Who begins with something else is
-not counted: a majority of empty directories would found an ensemble without what the others have brought.
+not counted: a majority of empty directories would found an ensemble without what the others have brought.  Two restores of one
+file have one history, so only their founders tell them apart: is_of_another_restore().
 
 Why all must say the same: a node may lose its directory while the ensemble is being founded.  Of two different sets of uids, each
 seen by all of its own, none can hold a node that is in both, since a sound one keeps to the set it was founded with.
@@ -30,6 +31,16 @@ class SoundState(Enum):
     NEW = "new"
     REJOINING = "rejoining"
     SOUND = "sound"
+
+
+def is_of_another_restore(node_id: int, uid: int, base_index: int, own: Mapping[int, int], other: Mapping[int, int]) -> bool:
+    """Whether a node of this one's history, whose ensemble `other` have founded, is not to be listened to.
+
+    base_index: not 0 while this node is new and has a backup; own: its ensemble's founders.  Those who came later name none.
+    Who was restored is not to rejoin, or the restore would be undone without a word."""
+    if base_index:
+        return other.get(node_id, uid) != uid
+    return bool(own and other) and set(own.values()).isdisjoint(other.values())
 
 
 class Founding:

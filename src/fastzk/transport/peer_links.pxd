@@ -30,6 +30,8 @@ cdef class Links:
     cdef object _stranger_time
     cdef object _tls
     cdef set _knocked
+    cdef dict _foreign
+    cdef dict _shut_out
     cdef list _listeners
     cdef dict _dialers
     cdef dict _callers

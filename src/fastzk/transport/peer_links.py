@@ -9,7 +9,7 @@ A connection that ends is made anew (dialer.py), and what was on its way is lost
 start and `sequence` counts 1, 2, 3... per link, so a hole is seen (`holes`) and an echo of an older life is dropped.  Raft needs
 neither; forwarded writes do, to be sent again at once rather than after a timeout.
 `uid` is the sender's data directory's: while one node of a number is alive, another that calls itself so is not listened to.
-`history` tells ensembles apart (storage/history.py); 0 is not known yet, and fits any.
+`history` tells ensembles apart (storage/history.py); 0 is not known yet, and fits any.  What it does not tell apart: shut_out().
 Inside TLS a node shows a certificate, too, and its words are taken only if that is its own: the members know its host or number.
 Who the members are may change: set_addresses() says whom to talk to.  Anybody with our history is listened to, too: a node
 that was away while the members changed hears of it from nodes that it does not know yet.
@@ -52,6 +52,10 @@ CROWDED_S = 0.5
 CROWDED_TOLD_S = 60.0
 
 CLEAR_REFUSAL = "nodes speak inside TLS here: --tls-cert, --tls-key, --tls-ca"
+ANOTHER_RESTORE = (
+    "its data is of another restore of the same backup: restore all nodes; one that is to join the others begins with an empty "
+    "--data-dir"
+)
 
 logger = logging.getLogger("fastzk.links")
 
@@ -96,6 +100,9 @@ class Links:
         self._stranger_time = StrangerTime()
         # Nodes that are no members and have said something, as a node does that is to be added.
         self._knocked: set[int] = set()
+        # Nodes of another ensemble, and when they spoke last; of those that have our history the directory, by node.
+        self._foreign: dict[int, float] = {}
+        self._shut_out: dict[int, int] = {}
         self._listeners = [socket.socket(fileno=fd) for fd in socket_fds]
         for listener in self._listeners:
             listener.setblocking(False)
@@ -124,6 +131,16 @@ class Links:
         """The log names another data directory for a node than it did."""
         if peer in self._inbound:
             self._inbound[peer].replace(former, named)
+
+    def shut_out(self, peer: int) -> None:
+        """The data directory that speaks for a node is of another restore of our history, and is not listened to any more."""
+        self._shut_out[peer] = self.directory(peer)
+        self._inbound[peer].close()
+        self._drop_foreign(peer, ANOTHER_RESTORE, monotonic_s())
+
+    def _drop_foreign(self, sender: int, reason: str, now_s: float) -> None:
+        self._foreign[sender] = now_s
+        self.complain(f"node {sender}", reason)
 
     def send(self, peer: int, parts: Sequence[bytes]) -> bool:
         """Sends to a node; False when the message was dropped: it cannot leave now, or we do not know where that node is."""
@@ -376,6 +393,11 @@ class Links:
         now_s = time.monotonic()
         return [peer for peer, inbound in self._inbound.items() if inbound.uid and now_s - inbound.heard_s < HEARD_S]
 
+    def foreign(self) -> list[int]:
+        """The same of those that are of another ensemble."""
+        now_s = time.monotonic()
+        return [peer for peer, heard_s in self._foreign.items() if now_s - heard_s < HEARD_S]
+
     def directory(self, peer: int) -> int:
         """The data directory that a node speaks for.  Whatever one receive() gives of a node is of that one."""
         inbound = self._inbound.get(peer)
@@ -428,7 +450,10 @@ class Links:
                 self._dialers[sender].hurry(is_inside_tls=connection.certificate is not None)
                 self._tend_due_s = now_s
         if self.history and history and history != self.history:
-            self.complain(f"node {sender}", f"its data is of another ensemble: history {history:016x}, ours {self.history:016x}")
+            self._drop_foreign(sender, f"its data is of another ensemble: history {history:016x}, ours {self.history:016x}", now_s)
+            return 0
+        if self._shut_out and self._shut_out.get(sender) == head.uid:
+            self._drop_foreign(sender, ANOTHER_RESTORE, now_s)
             return 0
         # Inside TLS nothing speaks for a stranger without a history but an authority, which may have signed others than nodes.
         is_blank = not history and connection.certificate is not None

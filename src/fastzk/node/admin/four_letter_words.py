@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from fastzk.node.admin.counters import ARENA, COUNTERS, ENGINE, HEARD, LOOP, WORKER, Counter
+from fastzk.node.admin.counters import ARENA, COUNTERS, ENGINE, FOREIGN, HEARD, LOOP, WORKER, Counter
 from fastzk.node.admin.four_letter_lists import (
     Gathered,
     Texts,
@@ -82,7 +82,15 @@ class NodeFacts:
     @property
     def heard(self) -> set[int]:
         """The other nodes that were heard of lately."""
-        return {first + bit for name, first in HEARD.items() for bit in range(64) if self.engine[name] >> bit & 1}
+        return self._nodes_in(HEARD)
+
+    @property
+    def foreign(self) -> set[int]:
+        """Those that were not listened to lately, since they are of another ensemble."""
+        return self._nodes_in(FOREIGN)
+
+    def _nodes_in(self, names: Mapping[str, int]) -> set[int]:
+        return {first + bit for name, first in names.items() for bit in range(64) if self.engine[name] >> bit & 1}
 
     @property
     def is_rejoining(self) -> bool:

@@ -5,7 +5,7 @@ Rule: values in, text out."""
 from __future__ import annotations
 
 from fastzk.node.admin.four_letter_words import NodeFacts
-from fastzk.node.admin.zk_config_text import add_command, members_of
+from fastzk.node.admin.zk_config_text import MemberLine, add_command, members_of
 
 ENGINE_STILL = "its engine stands still: was it stopped, or swapped out?"
 
@@ -38,8 +38,10 @@ def why_not_serving(facts: NodeFacts) -> str:
     if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
         return "no leader is known; an election is under way"
     reasons = []
-    if missing:
-        reasons.append("nothing is heard of " + ", ".join(f"node {each.node_id} at {each.address}" for each in missing))
+    if silent := [each for each in missing if each.node_id not in facts.foreign]:
+        reasons.append(f"nothing is heard of {_named(silent)}")
+    if foreign := [each for each in missing if each.node_id in facts.foreign]:
+        reasons.append(f"this one and {_named(foreign)} are not of one ensemble, or not of one restore")
     if is_unsound:
         reasons.append("this one has no vote, since it is new or has lost data")
     if others_unsound:
@@ -51,3 +53,7 @@ def why_not_serving(facts: NodeFacts) -> str:
         own = next(each for each in known if each.node_id == facts.node_id)
         more += f"; or it is to be added: `{add_command(own.node_id, own.address, own.is_observer)}`"
     return f"no leader is known, and {needed} of {len(voters)} voters must be there: {'; '.join(reasons)}{more}"
+
+
+def _named(members: list[MemberLine]) -> str:
+    return ", ".join(f"node {each.node_id} at {each.address}" for each in members)

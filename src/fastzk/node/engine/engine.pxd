@@ -35,7 +35,7 @@ cdef class Engine:
     @cython.locals(core=NodeCore, links=Links, heard=list, ready=list)
     cdef _turn(self)
 
-    @cython.locals(parts=list)
+    @cython.locals(parts=list, foreign=tuple)
     cdef list _receive(self, Links links, list ready)
     cdef _hear_nodes(self, Links links, list heard)
     cdef _hear_workers(self)

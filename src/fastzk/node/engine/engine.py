@@ -40,7 +40,7 @@ from fastzk.transport._ack_sender import AckSender
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.peer_links import Links
 from fastzk.wire.clock_messages import Clock
-from fastzk.wire.ensemble import REPLY_INDEX_AT, EnsembleMessage, WireError, decode, encode
+from fastzk.wire.ensemble import REPLY_INDEX_AT, EnsembleMessage, Present, WireError, decode, encode
 
 if TYPE_CHECKING:
     from fastzk.node.security.peer_certificates import PeerCertificates
@@ -93,6 +93,10 @@ class LinkedNodes:
 
     def heard(self) -> list[int]:
         return self.links.heard() if self.links is not None else []
+
+    def foreign(self) -> list[int]:
+        """The nodes that speak, and are of another ensemble."""
+        return self.links.foreign() if self.links is not None else []
 
     def set_addresses(self, addresses: Mapping[int, Address]) -> None:
         if self.links is not None:
@@ -258,6 +262,7 @@ class Engine:
             days,
             core.writer.lacks_room,
             unsound,
+            foreign=self._nodes.foreign(),
             is_founding=core.rejoining.is_new,
             is_unheard=core.worker_updates.is_unheard,
         )
@@ -274,14 +279,20 @@ class Engine:
             self._nodes.send_all(load)
 
     def _receive(self, links: Links, ready: list[object]) -> list[tuple[int, EnsembleMessage]]:
-        """What other nodes have said."""
+        """What the other nodes of this ensemble have said."""
         heard: list[tuple[int, EnsembleMessage]] = []
+        foreign: tuple[int, ...] = ()
         for sender, parts in links.receive(ready):
             try:
-                heard.append((sender, decode(parts, sender, links.directory(sender), links.knows_askers(sender))))
+                message = decode(parts, sender, links.directory(sender), links.knows_askers(sender))
             except WireError as error:
                 links.complain(f"node {sender}", error)
-        return heard
+                continue
+            if type(message) is Present and self._core.rejoining.is_foreign(message):
+                links.shut_out(sender)
+                foreign += (sender,)
+            heard.append((sender, message))
+        return [each for each in heard if each[0] not in foreign] if foreign else heard
 
     def _hear_nodes(self, links: Links, heard: list[tuple[int, EnsembleMessage]]) -> None:
         for sender, message in heard:

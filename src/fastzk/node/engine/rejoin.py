@@ -21,7 +21,7 @@ from fastzk._core.apply.blocks import make_entry
 from fastzk.defs import OpCode
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.peer import Peer
-from fastzk.state.founding import Founding, SoundState
+from fastzk.state.founding import Founding, SoundState, is_of_another_restore
 from fastzk.state.known_directories import BASE, LACKS, KnownDirectories
 from fastzk.state.members import Members
 from fastzk.storage.data_directory import IdentityError
@@ -74,13 +74,20 @@ class Rejoining:
             uids = self._formation.seen | ({BASE: self.soundness.base_index} if self.soundness.base_index else {})
         else:
             # An earlier version took a leader's facts for founders, too, and wrote them down.
-            founding = {each: uid for each, uid in self.soundness.founding.items() if 0 < each < LACKS}
+            founding = _directories(self.soundness.founding)
             uids = {**founding, **self._others.facts(self._confirmed_index, self._lacking, unheard), **more}
         return Present(client_address, address, self._uid, self.soundness.state, tuple(sorted(uids.items())))
 
     def holds_more(self, last_index: int) -> bool:
         """Whether present() names a committed entry that a log which ends there lacks."""
         return last_index < self._confirmed_index
+
+    def is_foreign(self, present: Present) -> bool:
+        """Whether who says this is of another restore of the same backup."""
+        if present.state is SoundState.NEW:
+            return False
+        own = self.soundness
+        return is_of_another_restore(self._node_id, self._uid, own.base_index, own.founding, _directories(dict(present.uids)))
 
     def on_message(self, sender: int, present: Present, nonce: int, peer: Peer) -> None:
         """Another node tells what it is.  `nonce` is random, for the case that we have to rejoin.  Raises OSError, or StartAnew."""
@@ -92,8 +99,7 @@ class Rejoining:
             if self.is_sound and not self._anew and sender == peer.leader_id and LACKS + self._node_id in facts:
                 self._has_less(facts[LACKS + self._node_id], nonce)
             return
-        seen = {each: uid for each, uid in facts.items() if 0 < each < LACKS}
-        formation.on_message(sender, present.uid, present.state, seen, facts.get(BASE, 0))
+        formation.on_message(sender, present.uid, present.state, _directories(facts), facts.get(BASE, 0))
         if formation.is_forgotten:
             raise IdentityError(
                 f"node {sender} begins with a backup, and this node with nothing: empty {os.path.dirname(self._file.path)}, "
@@ -190,3 +196,8 @@ class Rejoining:
         self._others.founding = soundness.founding
         self._formation = None
         peer.become_sound(index, epoch)
+
+
+def _directories(facts: Mapping[int, int]) -> dict[int, int]:
+    """Those of a node's facts that are uids, by node."""
+    return {each: uid for each, uid in facts.items() if 0 < each < LACKS}
