@@ -100,7 +100,7 @@ def test_a_restored_node_listens_to_no_ensemble_that_was_founded_with_another_di
     assert is_of_another_restore(1, 12, 9, {}, founders)
     assert not is_of_another_restore(1, 11, 9, {}, founders), "it is one of them, and has not heard the last echo"
     assert not is_of_another_restore(4, 44, 9, {}, founders), "an observer founds nothing"
-    assert not is_of_another_restore(1, 12, 9, {}, {}), "the other one came later"
+    assert not is_of_another_restore(1, 12, 9, {}, {}), "the other one has not heard its founders yet"
     assert not is_of_another_restore(1, 12, 0, {}, founders), "an empty one is to join"
 
 

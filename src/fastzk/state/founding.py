@@ -36,7 +36,7 @@ class SoundState(Enum):
 def is_of_another_restore(node_id: int, uid: int, base_index: int, own: Mapping[int, int], other: Mapping[int, int]) -> bool:
     """Whether a node of this one's history, whose ensemble `other` have founded, is not to be listened to.
 
-    base_index: not 0 while this node is new and has a backup; own: its ensemble's founders.  Those who came later name none.
+    base_index: not 0 while this node is new and has a backup; own: its ensemble's founders, none if it has not heard them yet.
     Who was restored is not to rejoin, or the restore would be undone without a word."""
     if base_index:
         return other.get(node_id, uid) != uid

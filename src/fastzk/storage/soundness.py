@@ -15,7 +15,7 @@ The text, under storage/checked.py's line, one fact a line:
     base 41000                                          while new: the last entry of the backup that it begins with
     nonce 0123456789abcdef                              of the entry that will prove it level
     reason DATA/log/log.0000000000000001: offset 104: ...
-    founding 1=0123456789abcdef,2=...                   uids of the directories that began the ensemble, when it was there"""
+    founding 1=0123456789abcdef,2=...                   uids of the directories that began the ensemble, if known"""
 
 import re
 from collections.abc import Mapping
@@ -43,7 +43,7 @@ class Soundness:
     # While rejoining: what was lost, in words for people, and the nonce of the proof.
     reason: str = ""
     nonce: int = 0
-    # Directories that began the ensemble, by node id; empty when this one was not among them.
+    # Directories that began the ensemble, by node id; empty while one that came later has not heard them from its leader.
     founding: Mapping[int, int] = field(default_factory=dict)
     # While new: the last entry of the backup that it was restored from, 0 if there is none.
     base_index: int = 0
@@ -58,7 +58,7 @@ class Soundness:
 
     @classmethod
     def sound(cls, founding: Mapping[int, int] | None = None) -> "Soundness":
-        """One that holds everything; founding: the uids it was begun with, by node id, if it was there."""
+        """One that holds everything; founding: the uids that its ensemble was begun with, by node id, if known."""
         return cls(SoundState.SOUND, founding=dict(founding or {}))
 
     def rejoining(self, reason: str, nonce: int) -> "Soundness":

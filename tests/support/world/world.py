@@ -150,6 +150,7 @@ class Simulation:
             self._heal()
             self._await_liveness()
             self._compare_trees()
+            self._compare_founders()
         except Exception as error:
             tail = "\n".join(self.trace.last_lines)
             replay = f"python tools/sim.py --seed {self.seed} --events {self._events_max} --trace"
@@ -267,6 +268,13 @@ class Simulation:
                     ensure(found == expected, "C14", f"node {host.node_id}: {path!r} is {found}, in the model {expected}")
             count = host.core.machine.counts["znodes"]
             ensure(count == len(self.judge.model.znodes), "C14", f"node {host.node_id} has {count} znodes")
+
+    def _compare_founders(self) -> None:
+        """No member takes another for one of another restore, which would shut it out (C15)."""
+        members = {host.node_id: host.core.rejoining for host in self._members() if host.core is not None}
+        for node_id, rejoining in members.items():
+            foreign = [other for other, each in members.items() if rejoining.is_foreign(each.present("", "", {}))]
+            ensure(not foreign, "C15", f"node {node_id} does not listen to nodes {foreign}")
 
     # --- what the nodes and clients ask of the world
 

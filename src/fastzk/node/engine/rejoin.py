@@ -96,8 +96,11 @@ class Rejoining:
         formation = self._formation
         peer.confirmed.update(self._others.confirmed)
         if formation is None:
-            if self.is_sound and not self._anew and sender == peer.leader_id and LACKS + self._node_id in facts:
-                self._has_less(facts[LACKS + self._node_id], nonce)
+            if self.is_sound and not self._anew and sender == peer.leader_id:
+                if LACKS + self._node_id in facts:
+                    self._has_less(facts[LACKS + self._node_id], nonce)
+                elif not self.soundness.founding and present.state is SoundState.SOUND:
+                    self._learn_founders(_directories(facts))
             return
         formation.on_message(sender, present.uid, present.state, _directories(facts), facts.get(BASE, 0))
         if formation.is_forgotten:
@@ -118,6 +121,12 @@ class Rejoining:
         """This node knows from here on which ensemble is its own: until then it has listened to others, too."""
         self._others.forget()
         peer.confirmed.clear()
+
+    def _learn_founders(self, founders: Mapping[int, int]) -> None:
+        """This node has come later, and has them from its leader: by them it is told from one of another restore."""
+        if founders:
+            self.soundness = Soundness.sound(founders)
+            self._file.save(self.soundness)
 
     def _has_less(self, index: int, nonce: int) -> None:
         """The leader remembers more of us than we brought."""
