@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -212,6 +213,11 @@ def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: P
         for node in three.nodes:
             restore_anew(node, file)
         three.wait_all_serving()
+        last.stop()  # it is replaced, and so no founder
+        shutil.rmtree(last.data_dir)
+        last.start()
+        three.wait_all_serving()
+        wait_for(lambda: "founding" in (last.data_dir / "soundness").read_text(), SERVE_S_MAX, "it to know the founders")
         with kazoo_client(last.zk_host, SESSION_S) as client:
             for number in range(50):
                 client.create(f"/after-{number}")
@@ -232,6 +238,22 @@ def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: P
             node.start()
             wait_for(lambda: bool(first.mode() and second.mode()), SERVE_S_MAX, "the two to have a leader")
         assert says_so(last)
+
+
+def test_two_that_were_both_recovered_are_not_told_as_one_ensemble(disk: Path, tmp_path: Path) -> None:
+    with Ensemble(3, disk) as three:
+        first, second, _ = three.nodes
+        for node in three.nodes:
+            node.stop()
+        for node in (first, second):
+            next_s = time.time() + 2  # epochs tell them apart, which go by the clock
+            wait_for(lambda next_s=next_s: time.time() > next_s, SERVE_S_MAX, "another second")
+            subprocess.run([node.command[0], "recover", *node.command[1:], "--yes"], capture_output=True, check=True)
+            node.start()
+            wait_for(lambda node=node: node.mode() == "leader", SERVE_S_MAX, "it to lead")
+        told = fastzk(tmp_path, "status", first.zk_host, second.zk_host, code=1).stdout
+        assert f"Several lead: {first.zk_host}, {second.zk_host}." in told
+        assert "Several" not in fastzk(tmp_path, "status", first.zk_host, f"localhost:{first.zk[1]}").stdout
 
 
 def test_one_worker_that_answers_is_enough_and_none_is_not(disk: Path, tmp_path: Path) -> None:

@@ -1,4 +1,5 @@
 """Goal: where every sync takes seconds, and works, writes are slow and nothing else: no election, no client that loses its link.
+A disk that hangs is told of.
 
 Method: three real nodes under the shim of support.chaos, which makes each sync wait; one client of each node."""
 
@@ -8,16 +9,17 @@ from pathlib import Path
 import pytest
 from kazoo.client import KazooClient
 
-from fastzk.testing.ensemble import Ensemble
+from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, wait_for
 from support.chaos.lossy import LossyDisk, ShimUnavailable
+from support.command import fastzk
 
 pytestmark = [pytest.mark.process, pytest.mark.timeout(180)]
-SYNC_US = 1_500_000
+SYNC_US, HANG_US = 1_500_000, 15_000_000
 SECONDS = 7  # how far its log is a node writes down every five
 
 
-def test_slow_disks_cost_nobody_his_connection(disk: Path) -> None:
-    ensemble = Ensemble(3, disk)
+def disks_of(ensemble: Ensemble) -> list[LossyDisk]:
+    """Of nodes that are not started yet."""
     lossy = []
     for node in ensemble.nodes:
         try:
@@ -25,6 +27,27 @@ def test_slow_disks_cost_nobody_his_connection(disk: Path) -> None:
         except ShimUnavailable as why:
             pytest.skip(str(why))
         node.environment |= lossy[-1].environment
+    return lossy
+
+
+def test_a_follower_whose_disk_hangs_says_so_and_status_keeps_other_nodes_from_being_ended(disk: Path, tmp_path: Path) -> None:
+    ensemble = Ensemble(3, disk)
+    lossy = disks_of(ensemble)
+    with ensemble:
+        leader, node = ensemble.leader(), ensemble.followers()[0]
+        status = ("status", *(each.zk_host for each in ensemble.nodes))
+        lossy[node.number - 1].control.set("sync_delay_us", HANG_US)
+        fastzk(tmp_path, "-s", leader.native_host, "create", "/late")
+        wait_for(lambda: "the disk has not stored what it was given 5 s ago" in node.log_tail(), SERVE_S_MAX, "it to say so")
+        assert f"The disk is stalled at {node.zk_host}: " in fastzk(tmp_path, *status, code=1).stdout
+        lossy[node.number - 1].control.set("sync_delay_us", 0)
+        wait_for(lambda: "the disk keeps up again" in node.log_tail(), SERVE_S_MAX, "it to say that it is over")
+        assert "stalled" not in fastzk(tmp_path, *status).stdout
+
+
+def test_slow_disks_cost_nobody_his_connection(disk: Path) -> None:
+    ensemble = Ensemble(3, disk)
+    lossy = disks_of(ensemble)
     with ensemble:
         leader = ensemble.leader()
         clients = [KazooClient(node.zk_host, timeout=10) for node in ensemble.nodes]

@@ -63,6 +63,13 @@ def test_a_full_disk_is_named_and_keeps_clients_only_from_a_node_that_is_alone()
     assert ready(dataclasses.replace(LOOKING, engine=LOOKING.engine | full), 1, 0) == (503, f"not ready: {FULL}")
 
 
+def test_so_is_a_stalled_one() -> None:
+    stalled = FACTS.engine | {"disk_stalled": 1, "ticks": 9, "leader_id": 2}
+    alone = dataclasses.replace(FACTS, is_serving=True, mode="standalone", engine=stalled)
+    assert ready(alone, 1, 0) == (503, "not ready: its disk is stalled: it has not stored what it was given seconds ago")
+    assert ready(dataclasses.replace(alone, mode="follower"), 1, 0) == (200, "ready: follower of node 2; its disk is stalled")
+
+
 def test_a_voter_that_does_not_count_yet_is_not_ready_and_says_so_to_srvr() -> None:
     """Who restarts one node after the other goes on when it is."""
     follower = dataclasses.replace(FACTS, is_serving=True, mode="follower", engine=FACTS.engine | {"ticks": 9, "leader_id": 2})

@@ -54,6 +54,7 @@ class Node(NamedTuple):
     upgrade: str = ""  # empty: it does not tell, or not know yet
     is_disk_full: bool = False  # its log waits for room
     is_tree_closed: bool = False  # nothing may grow, since disks are nearly full
+    is_disk_stalled: bool = False  # it has room, and does not store what it is given
 
 
 @click.command()
@@ -63,8 +64,8 @@ class Node(NamedTuple):
 def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) -> int:
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
-    Gives 1 when one does not serve or only reads, has a full disk, or is rejoining: it has lost data, and does not
-    count for a majority yet."""
+    Gives 1 when one does not serve or only reads, has a full or stalled disk, or is rejoining: it has lost data, and does
+    not count for a majority yet.  And when two lead."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -123,10 +124,17 @@ def _ports(connection: Connection) -> "Ports":
 
 
 def _serve(nodes: Sequence[Node]) -> bool:
-    """Whether all take writes, and count."""
-    return all(
-        node.role in SERVING and node.role != READ_ONLY and not node.is_rejoining and not node.is_disk_full for node in nodes
+    """Whether all take writes, and count, in one ensemble."""
+    return not _rivals(nodes) and all(
+        node.role in SERVING and node.role != READ_ONLY and not (node.is_rejoining or node.is_disk_full or node.is_disk_stalled)
+        for node in nodes
     )
+
+
+def _rivals(nodes: Sequence[Node]) -> list[str]:
+    """Those that lead, if they are several; by their epochs, since one may have been named twice."""
+    leaders = {node.zxid >> 32: node.node for node in nodes if node.role == "leader"}
+    return list(leaders.values()) if len(leaders) > 1 else []
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
@@ -243,8 +251,8 @@ def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     except OSError:
         return node  # it has gone since it said how it is
     said = dict(line.split("\t", 1) for line in lines if "\t" in line)
-    is_full, is_closed = said.get("zk_disk_full") == "1", said.get("zk_tree_closed") == "1"
-    return node._replace(upgrade=_upgrade_of(said), is_disk_full=is_full, is_tree_closed=is_closed)
+    is_full, is_closed, is_stalled = (said.get(name) == "1" for name in ("zk_disk_full", "zk_tree_closed", "zk_disk_stalled"))
+    return node._replace(upgrade=_upgrade_of(said), is_disk_full=is_full, is_tree_closed=is_closed, is_disk_stalled=is_stalled)
 
 
 def _upgrade_of(said: Mapping[str, str]) -> str:
@@ -301,6 +309,14 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
         connections = "-" if node.connections is None else node.connections
         row = f"{node.zxid:<#{zxid_width}x}  {behind:>6}  {connections:>11}  {node.latency_ms:>10.1f}  {node.znodes:>6}"
         click.echo(f"{node.node:{width}}  {role}  {row}")
+    _tell_troubles(nodes)
+
+
+def _tell_troubles(nodes: Sequence[Node]) -> None:
+    if rivals := _rivals(nodes):
+        click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
+    if stalled := [node.node for node in nodes if node.is_disk_stalled]:
+        click.echo(f"\nThe disk is stalled at {', '.join(stalled)}: no write can count on it, so end no other node.")
     if full := [node.node for node in nodes if node.is_disk_full]:
         click.echo(f"\nThe disk is full at {', '.join(full)}: no write is stored there until it has room.")
     elif any(node.is_tree_closed for node in nodes):

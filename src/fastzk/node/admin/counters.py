@@ -153,6 +153,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "request_bytes_max", GAUGE, "bytes", "the largest request that clients may send"),
     Counter(ENGINE, "rejoining", GAUGE, "", "1 while it does not count: it is new, or has lost data, and is not level yet"),
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
+    Counter(ENGINE, "disk_stalled", GAUGE, "", "1 while its disk has room, and lacks what it was given five seconds ago"),
     Counter(ENGINE, "proposals_waited", COUNTER, "", "blocks that have waited for the writers whom the one before had answered"),
     Counter(ENGINE, "upgrade_open", GAUGE, "", "1 while a former version can come back: `fastzk finalize` ends that"),
     Counter(ENGINE, "upgrade_ended", GAUGE, "", "1 once this version's rules hold; while neither is 1 the node does not know"),

@@ -22,7 +22,9 @@ cdef class EngineStatus:
     cdef long long _memory_limit
     cdef object _request_bytes_max
     cdef long long _first_committed
-    cdef object _commits
+    cdef object _committed
+    cdef object _logged
+    cdef bint _is_disk_stalled
     cdef object _answering
 
     cpdef proposed(self, long long size, bint has_waited)

@@ -7,6 +7,7 @@ engine, which has an ensemble to lead."""
 from __future__ import annotations
 
 import json
+import logging
 import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,6 +17,7 @@ from fastzk._core.memory.arena import Arena
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.counters import FOREIGN, HEARD
 from fastzk.node.admin.elections import ElectionCounts
+from fastzk.node.admin.lateness import LATE_MS, DueIndex
 from fastzk.node.admin.queries import ENGINE, RESET, SESSIONS, Queries, Question
 from fastzk.node.admin.upgrade import Upgrade
 from fastzk.node.engine.client_counts import ClientCounts
@@ -28,7 +30,8 @@ from fastzk.wire.maintenance_messages import Load
 
 # Of the sessions that expire together, in one piece.
 IDS_MAX = 4096
-SYNCED_MS = 5000  # a follower is synced while its disk has what was committed so long ago
+
+logger = logging.getLogger("fastzk.engine")
 
 
 class EngineStatus:
@@ -51,8 +54,9 @@ class EngineStatus:
         self._request_bytes_max = setup.config.request_bytes_max
         # What was committed when this engine began; -1 until it is known.
         self._first_committed = -1
-        # When the committed index was looked at, and what it was; the first is the last of those that are SYNCED_MS old.
-        self._commits: deque[tuple[int, int]] = deque([(0, 0)])
+        # What a synced follower's disk has by now, and what this node's own has unless it is stalled.
+        self._committed, self._logged = DueIndex(), DueIndex()
+        self._is_disk_stalled = False
         # Answers that are being given, a piece with each step.
         self._answering: deque[Iterator[None]] = deque()
 
@@ -104,9 +108,10 @@ class EngineStatus:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
         did not count when they were, `foreign` those of another ensemble."""
         self._ticks += 1
-        due_index, matched = self._due_index(peer.committed_index, now_ms), peer.matched()
+        due_index, matched = self._committed.look(peer.committed_index, now_ms), peer.matched()
         close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}
         voters = set(filter(peer.membership.has_voter, close))
+        self._look_at_disk(peer, now_ms, lacks_room)
         self._elections.look(peer.leader_id, peer.epoch, now_ms, is_own=peer.is_leading())
         if self._first_committed < 0:
             self._first_committed = peer.committed_index
@@ -138,6 +143,7 @@ class EngineStatus:
             "peer_certificate_days": certificate_days,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
+            "disk_stalled": int(self._is_disk_stalled),
             "upgrade_open": int(upgrade.is_open),
             "upgrade_ended": int(upgrade.is_ended),
             "memory_limit_bytes": self._memory_limit,
@@ -148,12 +154,14 @@ class EngineStatus:
                 values[name] = sum([1 << number - first for number in numbers if first <= number < first + 64])
         self._page.tell(values)
 
-    def _due_index(self, committed_index: int, now_ms: int) -> int:
-        """What was committed SYNCED_MS ago."""
-        self._commits.append((now_ms, committed_index))
-        while self._commits[1][0] <= now_ms - SYNCED_MS:
-            self._commits.popleft()
-        return self._commits[0][1]
+    def _look_at_disk(self, peer: Peer, now_ms: int, lacks_room: bool) -> None:
+        """Says when it begins to stall, and when that is over; of a full one others tell."""
+        was_stalled = self._is_disk_stalled
+        self._is_disk_stalled = peer.synced_index < self._logged.look(peer.last_index, now_ms) and not lacks_room
+        if self._is_disk_stalled and not was_stalled:
+            logger.warning("the disk has not stored what it was given %d s ago: no write can count on this node", LATE_MS // 1000)
+        elif was_stalled and not self._is_disk_stalled and not lacks_room:
+            logger.info("the disk keeps up again")
 
     def _role(self, peer: Peer) -> int:
         if not self._has_peers:

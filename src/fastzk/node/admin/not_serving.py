@@ -16,6 +16,8 @@ def why_not_serving(facts: NodeFacts) -> str:
         return "it reads its snapshot and its log"
     if facts.engine["disk_full"]:
         return "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
+    if facts.engine["disk_stalled"]:
+        return "its disk is stalled: it has not stored what it was given seconds ago"
     if facts.engine["leader_id"] and facts.engine["unheard"]:
         return f"it hears its leader, node {facts.engine['leader_id']}, and is not heard by it: can it connect to the other nodes?"
     if facts.is_rejoining:

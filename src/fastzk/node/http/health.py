@@ -26,10 +26,11 @@ def live(still_s: int) -> tuple[HTTPStatus, str]:
 def ready(facts: NodeFacts, answering: int, still_s: int) -> tuple[HTTPStatus, str]:
     """The answer for who asks whether clients are served; answering: how many workers have said something."""
     if facts.is_serving and not facts.is_read_only and not facts.is_rejoining:
-        if not facts.engine["disk_full"]:
+        disk = "full" if facts.engine["disk_full"] else "stalled" if facts.engine["disk_stalled"] else ""
+        if not disk:
             return HTTPStatus.OK, f"ready: {_role(facts)}"
         if facts.mode != "standalone":  # others' disks write for its clients, too
-            return HTTPStatus.OK, f"ready: {_role(facts)}; its disk is full"
+            return HTTPStatus.OK, f"ready: {_role(facts)}; its disk is {disk}"
     return HTTPStatus.SERVICE_UNAVAILABLE, f"not ready: {_obstacle(facts, answering, still_s)}"
 
 
