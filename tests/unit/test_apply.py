@@ -121,6 +121,7 @@ def test_expiry_spares_a_session_that_moved(story: Story) -> None:
     assert len(story.machine.sessions()) == 1
     zxid = story.zxid
     assert story.apply([entry(CLOSE_SESSION, attach_zxid=new_zxid)]) == [
+        Item(items.SESSION, zxid, session_id=SESSION_ID, attach_zxid=zxid),  # its connection ends, without an answer
         Item(items.SESSION, zxid, session_id=SESSION_ID, attach_zxid=0),
     ]
     assert story.apply([entry(CLOSE_SESSION, attach_zxid=new_zxid)]) == []
