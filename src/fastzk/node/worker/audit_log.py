@@ -164,7 +164,7 @@ class Auditor:
                 self._deleted.append(body[:place].decode(errors="replace"))
             elif kind == _SESSION and session_id in self._sessions and attach_zxid not in self._sessions[session_id].who:
                 del self._sessions[session_id]  # it is over, or speaks through another worker
-                for path in self._deleted if not attach_zxid and zxid == self._deleted_zxid else ():
+                for path in self._deleted if zxid == self._deleted_zxid else ():  # an attach deletes nothing
                     operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire"
                     yield True, _line(f"{session_id:#x}", _account(), operation=operation, znode=path, result="success")
 
