@@ -27,6 +27,11 @@ def lines_of(path: Path) -> list[tuple[str, str]]:
     return [(each[1], each[2].replace("\t", " ")) for each in found if each]
 
 
+def gone_in(path: Path) -> list[str]:
+    """The znodes that are said to have gone with their session."""
+    return re.findall(r"operation=ephemeralZNodeDeletionOnSessionCloseOrExpire\tznode=(\S+)\tresult=success", path.read_text())
+
+
 def do_all(node: Node) -> str:
     """Each kind of change, by one user with two passwords; gives the session."""
     client = KazooClient(node.zk_host, auth_data=[("digest", f"alice\nroot\t:{password}") for password in ("old", "new")])
@@ -110,8 +115,40 @@ def test_ephemerals_of_an_expired_session_are_in_it_though_nobody_has_watched_fo
             client.connect(timeout_ms=3000)
             client.call(Create("/e", b"", [make_acl("world", "anyone", all=True)], 1)).value(OpCode.CREATE)
         wait_for(lambda: "ephemeralZNode" in path.read_text(), SERVE_S_MAX, "the line of the deletion")
-    deleted = re.findall(r"operation=ephemeralZNodeDeletionOnSessionCloseOrExpire\tznode=(\S+)\tresult=success", path.read_text())
-    assert deleted == ["/e"]
+    assert gone_in(path) == ["/e"]
+
+
+def test_all_ephemerals_of_a_session_that_ends_in_steps_are_in_it_once(disk: Path, tmp_path: Path) -> None:
+    path = tmp_path / "audit.log"
+    names = [f"/e{number}" for number in range(10_500)]
+    with Ensemble(1, disk, ["--workers", "2", "--audit-log", str(path)]) as ensemble:
+        client = KazooClient(ensemble.node(1).zk_host)
+        client.start(SERVE_S_MAX)
+        many = client.transaction()
+        for name in names:
+            many.create(name, ephemeral=True)
+        assert many.commit() == names
+        client.stop()
+        client.close()
+        ensemble.node(1).stop()
+    assert sorted(gone_in(path)) == sorted(names)
+
+
+def test_ephemerals_of_a_session_whose_node_is_down_are_told_by_the_others_and_not_again_after_a_restart(
+    disk: Path, tmp_path: Path
+) -> None:
+    path = tmp_path / "audit.log"
+    with Ensemble(3, disk, ["--workers", "1", "--audit-log", str(path), "--min-session-timeout", "1000"]) as ensemble:
+        with RawClient(ensemble.node(1).zk) as client:
+            client.connect(timeout_ms=1000)
+            client.call(Create("/e", b"", [make_acl("world", "anyone", all=True)], 1)).value(OpCode.CREATE)
+            ensemble.node(1).kill9()
+        wait_for(lambda: len(gone_in(path)) == 2, SERVE_S_MAX, "a line of each node that runs")
+        ensemble.node(2).kill9()
+        for number in (1, 2):
+            ensemble.node(number).start()
+        ensemble.wait_all_serving()
+    assert gone_in(path) == ["/e", "/e"]
 
 
 def test_a_file_that_cannot_be_written_keeps_the_node_from_starting(disk: Path, tmp_path: Path) -> None:

@@ -106,9 +106,11 @@ cdef int close_session_apply(arena_t *a, outbox_t *out, buffer_t *changes, ref_t
     cdef bint is_first = not is_over(session)
     arena_write_begin(a)
     arena_use_reserve(a)
+    out.ending_id = entry.session_id
     while session.first_ephemeral != 0 and left:
         change_delete(a, out, now, session.first_ephemeral)
         left -= 1
+    out.ending_id = 0
     if a.header.gathered:
         parts_drop(a, entry.session_id)
     if is_first and entry.serial == 0:          # it has expired: its connection ends, and a close on its way is not answered

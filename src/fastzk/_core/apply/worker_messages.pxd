@@ -33,6 +33,7 @@ ctypedef struct outbox_t:
     int count                   # workers that get items
     int watching_count          # of them; they stand first
     bint is_recording           # an answer that is nobody's here goes to `elsewhere`
+    uint64_t ending_id          # the session whose end deletes its ephemerals just now, or 0
     buffer_t elsewhere
     worker_out_t workers[WORKERS_MAX]
 
@@ -132,6 +133,7 @@ cdef inline void outbox_change(outbox_t *out, int count, uint16_t event, uint64_
     cdef int i
     item = item_whole(&out.workers[0].items, ITEM_CHANGE, zxid, path_size + vector_size)
     item.event = event
+    item.session_id = out.ending_id
     item.connection = path_size
     memcpy(item.body, path, path_size)
     if vector_size:

@@ -297,7 +297,7 @@ typedef struct {
     uint16_t kind; /* ITEM_* */
     uint16_t event; /* ITEM_CHANGE: ZooKeeper's event type, 1 to 4; ITEM_RESULT of create or attach: 1 if it is remembered */
     uint64_t zxid;
-    uint64_t session_id;  /* RESULT, SESSION */
+    uint64_t session_id;  /* RESULT, SESSION; CHANGE: the session by whose end it is made, or 0 */
     uint64_t attach_zxid; /* RESULT: the attachment it answers; SESSION: the session's new one, 0 = it is over */
     uint64_t serial;      /* RESULT: the entry's */
     uint32_t connection;  /* RESULT, READ: the worker's slot; CHANGE: bytes of the path */

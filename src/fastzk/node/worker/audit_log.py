@@ -4,6 +4,7 @@
 
 It is made of what passes between a worker and its engine (EngineLink.take_overheard): writes on their way, by whom, and what became
 of them.  So it has those, too, whose client was gone before the answer, and costs nothing while it is off.
+Ephemerals that go with their session are told by every node, as in ZooKeeper: the client's own node may be down.
 Rules: fields are joined by tabs, and empty ones left out.  Nobody can write a line of his own: what is not printable becomes `?`.
 The file is opened for each batch of lines, so that it can be moved away at any time."""
 
@@ -20,7 +21,7 @@ from typing import Any
 
 from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
-from fastzk.node.engine.worker_links import COMMIT
+from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
 from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
@@ -55,6 +56,7 @@ _TYPES = (
     "persistent_sequential_with_ttl",
 )
 _CONFIG = "/zookeeper/config"
+_ENDED = "ephemeralZNodeDeletionOnSessionCloseOrExpire"
 
 logger = logging.getLogger("fastzk.worker")
 
@@ -108,12 +110,13 @@ class _Session:
 
 
 class Auditor:
-    """Makes lines of what passes."""
+    """Makes lines of what passes.  `tells_ends`: also of what the end of any session deletes, as one worker of a node does."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, tells_ends: bool) -> None:
         self._sessions: dict[int, _Session] = {}
-        self._deleted: list[str] = []  # by the entry of this zxid
-        self._deleted_zxid = 0
+        self._tells_ends = tells_ends
+        self._has_served = False  # what a node applies before is past, and may have been told before its restart
+        self._account = _account()
 
     def lines(self, passed: bytes) -> Iterator[tuple[bool, str]]:
         """Each with whether it tells a success."""
@@ -123,6 +126,8 @@ class Auditor:
             at += _HEAD.size
             if kind == COMMIT:
                 yield from self._hear_commit(passed, at, at + size)
+            elif kind == STATUS_KIND:
+                self._has_served |= STATUS.unpack_from(passed, at)[-1] == SERVING
             else:
                 self._hear_writes(passed, at, at + size)
             at += size
@@ -153,20 +158,16 @@ class Auditor:
 
     def _hear_commit(self, passed: bytes, at: int, end: int) -> Iterator[tuple[bool, str]]:
         while at < end:
-            size, kind, event, zxid, session_id, attach_zxid, serial, place, _, err, body_size = _ITEM.unpack_from(passed, at)
+            size, kind, event, _, session_id, attach_zxid, serial, place, _, err, body_size = _ITEM.unpack_from(passed, at)
             body = passed[at + _ITEM.size : at + _ITEM.size + body_size]
             at += size
             if kind == _RESULT and session_id in self._sessions:
                 yield from self._hear_result(session_id, attach_zxid, serial, err, body)
-            elif kind == _CHANGE and event == _DELETED:
-                if zxid != self._deleted_zxid:
-                    self._deleted, self._deleted_zxid = [], zxid
-                self._deleted.append(body[:place].decode(errors="replace"))
+            elif kind == _CHANGE and event == _DELETED and session_id and self._tells_ends and self._has_served:
+                path = body[:place].decode(errors="replace")
+                yield True, _line(f"{session_id:#x}", self._account, operation=_ENDED, znode=path, result="success")
             elif kind == _SESSION and session_id in self._sessions and attach_zxid not in self._sessions[session_id].who:
                 del self._sessions[session_id]  # it is over, or speaks through another worker
-                for path in self._deleted if zxid == self._deleted_zxid else ():  # an attach deletes nothing
-                    operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire"
-                    yield True, _line(f"{session_id:#x}", _account(), operation=operation, znode=path, result="success")
 
     def _hear_result(self, session_id: int, attach_zxid: int, serial: int, err: int, body: bytes) -> Iterator[tuple[bool, str]]:
         session = self._sessions[session_id]

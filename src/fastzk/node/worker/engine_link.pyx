@@ -118,6 +118,8 @@ cdef class EngineLink:
                 self.overhear(LINK_COMMIT, data + sizeof(link_t), size - sizeof(link_t))
         elif head.kind == LINK_STATUS and size == sizeof(link_t) + sizeof(status_t):
             self.hear_status(head.round, <const status_t *>(data + sizeof(link_t)), now_ms)
+            if self.is_overheard:
+                self.overhear(LINK_STATUS, data + sizeof(link_t), sizeof(status_t))
         else:
             self.fail(FAULT_FORM, 0)
 

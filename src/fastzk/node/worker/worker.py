@@ -292,7 +292,7 @@ class Worker:
     def _open_audit_log(self) -> None:
         from fastzk.node.worker.audit_log import AuditFile, Auditor  # nobody else should wait for it
 
-        file, auditor = AuditFile(self._config.audit_log), Auditor()
+        file, auditor = AuditFile(self._config.audit_log), Auditor(tells_ends=self._config.stats_slot == 0)
         self._link.begin_overhearing()
         self._audit = lambda: file.try_write(list(auditor.lines(self._link.take_overheard())))
 
