@@ -18,6 +18,7 @@ import pytest
 from kazoo.client import KazooClient, KazooState
 from kazoo.retry import KazooRetry
 
+from fastzk.node.process import recover
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, wait_for
 from support.clients import kazoo_client
 from support.command import PROGRAM, fastzk
@@ -241,14 +242,15 @@ def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: P
 
 
 def test_two_that_were_both_recovered_are_not_told_as_one_ensemble(disk: Path, tmp_path: Path) -> None:
+    now_s = time.time()  # in the same second, as by a script: then they lead in one epoch
     with Ensemble(3, disk) as three:
         first, second, _ = three.nodes
         for node in three.nodes:
             node.stop()
         for node in (first, second):
-            next_s = time.time() + 2  # epochs tell them apart, which go by the clock
-            wait_for(lambda next_s=next_s: time.time() > next_s, SERVE_S_MAX, "another second")
-            subprocess.run([node.command[0], "recover", *node.command[1:], "--yes"], capture_output=True, check=True)
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr(time, "time", lambda: now_s)
+                assert recover.main([*node.command[1:], "--yes"]) == 0
             node.start()
             wait_for(lambda node=node: node.mode() == "leader", SERVE_S_MAX, "it to lead")
         told = fastzk(tmp_path, "status", first.zk_host, second.zk_host, code=1).stdout

@@ -6,7 +6,7 @@ node             role      zxid         behind  connections  latency ms  znodes
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
-How far an upgrade is, and whether disks are full, they have from `mntr`; why a node does not serve, from `envi`."""
+How far an upgrade is, and whether disks are full, they have from `mntr`; who leads, from `conf`; why a node does not serve, from `envi`."""
 
 import socket
 import time
@@ -55,6 +55,7 @@ class Node(NamedTuple):
     is_disk_full: bool = False  # its log waits for room
     is_tree_closed: bool = False  # nothing may grow, since disks are nearly full
     is_disk_stalled: bool = False  # it has room, and does not store what it is given
+    leader_id: int = 0  # of one that leads: its own number, if it tells
 
 
 @click.command()
@@ -132,8 +133,8 @@ def _serve(nodes: Sequence[Node]) -> bool:
 
 
 def _rivals(nodes: Sequence[Node]) -> list[str]:
-    """Those that lead, if they are several; by their epochs, since one may have been named twice."""
-    leaders = {node.zxid >> 32: node.node for node in nodes if node.role == "leader"}
+    """Those that lead, if they are several; by their numbers and epochs, since one may have been named twice."""
+    leaders = {(node.leader_id, node.zxid >> 32): node.node for node in nodes if node.role == "leader"}
     return list(leaders.values()) if len(leaders) > 1 else []
 
 
@@ -227,6 +228,8 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
         node = _parsed(text, answer.decode(errors="replace"))
         if _NOT_SERVING in node.fault:
             return _with_reason(node, tls, address)
+        if node.role == "leader":
+            node = node._replace(leader_id=int(_said(tls, address, b"conf", "=").get("serverId", 0)))
         return _with_counters(node, tls, address) if node.role and b"-fastzk-" in answer else node
     except OSError as error:
         if tls is not None and tls.is_refused(error):
@@ -236,21 +239,13 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
 
 def _with_reason(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of one that does not serve; ZooKeeper does not tell why, nor a node that is not to answer `envi`."""
-    try:
-        lines = _answer(tls, address, b"envi").decode(errors="replace").splitlines()
-    except OSError:
-        return node  # it has gone since
-    reason = dict(line.split("=", 1) for line in lines if "=" in line).get(NOT_SERVING_KEY)
+    reason = _said(tls, address, b"envi", "=").get(NOT_SERVING_KEY)
     return node._replace(fault=f"{node.fault}: {reason}") if reason else node
 
 
 def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
-    try:
-        lines = _answer(tls, address, b"mntr").decode(errors="replace").splitlines()
-    except OSError:
-        return node  # it has gone since it said how it is
-    said = dict(line.split("\t", 1) for line in lines if "\t" in line)
+    said = _said(tls, address, b"mntr", "\t")
     is_full, is_closed, is_stalled = (said.get(name) == "1" for name in ("zk_disk_full", "zk_tree_closed", "zk_disk_stalled"))
     return node._replace(upgrade=_upgrade_of(said), is_disk_full=is_full, is_tree_closed=is_closed, is_disk_stalled=is_stalled)
 
@@ -261,6 +256,15 @@ def _upgrade_of(said: Mapping[str, str]) -> str:
     if said["zk_upgrade_open"] == "1":
         return OPEN
     return ENDED if said.get("zk_upgrade_ended") == "1" else ""
+
+
+def _said(tls: "Tls | None", address: Address, word: bytes, between: str) -> dict[str, str]:
+    """The names and values that a further word brings; none from a node that has gone since it said how it is."""
+    try:
+        lines = _answer(tls, address, word).decode(errors="replace").splitlines()
+    except OSError:
+        return {}
+    return dict(line.split(between, 1) for line in lines if between in line)
 
 
 def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:

@@ -1,8 +1,8 @@
 """What the engine tells of itself, for the four-letter words: numbers in the page that the node's processes share, and the roll
 of the sessions to a worker that asks.
 
-Rule: it only looks, and costs nothing that grows while nobody asks.  Rule: a roll is called in pieces, one in each turn of the
-engine, which has an ensemble to lead."""
+Rule: it only looks, and tells the log when a disk stalls; it costs nothing that grows while nobody asks.  Rule: a roll is called
+in pieces, one in each turn of the engine, which has an ensemble to lead."""
 
 from __future__ import annotations
 
