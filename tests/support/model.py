@@ -9,22 +9,42 @@ vector a watcher needs READ in (empty: anyone may know).  `read` answers the fou
 
 A multi that fails is taken back: `_keep` notes how a znode was before a multi changes it.
 
-What the words mean is in model_rules.py, quotas are in model_quota.py, what is over in model_past.py, large writes and what there
-is room for in model_room.py."""
+What the words mean is in model_rules.py, what a write asks for in model_operations.py, a znode in model_znode.py, quotas are in
+model_quota.py, what is over in model_past.py, large writes and what there is room for in model_room.py."""
 
 import struct
 from collections import deque
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from typing import NamedTuple
 
 from support import model_quota as quota
+from support.model_operations import (
+    CHECK,
+    CREATE,
+    CREATE2,
+    CREATE_CONTAINER,
+    CREATE_TTL,
+    CREATES,
+    DELETE,
+    EXISTS,
+    GET_CHILDREN2,
+    GET_DATA,
+    MULTI,
+    SET_ACL,
+    SET_DATA,
+    SYNC,
+    WRITES,
+    Create,
+    Other,
+    iterate,
+    settled,
+    taken,
+)
 from support.model_past import Past
 from support.model_room import EntryLike, Joined, Room, joined
 from support.model_rules import (
     PATH_SIZE_MAX,
     SUFFIX_SIZE_MAX,
-    Acl,
-    GivenAcl,
     Id,
     Reader,
     WriteError,
@@ -42,25 +62,19 @@ from support.model_rules import (
     wrapped,
 )
 from support.model_session import Session
+from support.model_znode import CONTAINER_OWNER, PERM_ADMIN, PERM_CREATE, PERM_DELETE, PERM_READ, PERM_WRITE, TTL_OWNER, Znode
 
 __all__ = ["PATH_SIZE_MAX", "SUFFIX_SIZE_MAX", "Model", "Outcome", "Reader", "WriteError", "is_valid_path", "judged_acl", "packed"]
 
-CREATE, DELETE, EXISTS, GET_DATA, SET_DATA, SET_ACL, GET_CHILDREN, SYNC, GET_CHILDREN2 = 1, 2, 3, 4, 5, 7, 8, 9, 12
-CHECK, MULTI, CREATE2, RECONFIG, CREATE_CONTAINER, CREATE_TTL = 13, 14, 15, 16, 19, 21
-CREATES = (CREATE, CREATE2, CREATE_CONTAINER, CREATE_TTL)
-WRITES = (*CREATES, DELETE, SET_DATA, SET_ACL, SYNC, MULTI, RECONFIG)
 EPOCH, CREATE_SESSION, CLOSE_SESSION, ATTACH_SESSION, IDENTIFY, CONFIG, RECONFIGURED, REAP = 0, -10, -11, -12, -13, -14, -17, 20
 CLOCK, RULES, ROOM, PART, WHOLE = -18, -19, -20, -21, -22
 OK, SYSTEM_ERROR, RUNTIME_INCONSISTENCY, CONNECTION_LOSS, MARSHALLING_ERROR = 0, -1, -2, -4, -5
 UNIMPLEMENTED, BAD_ARGUMENTS = -6, -8
 NO_NODE, NO_AUTH, BAD_VERSION, NO_CHILDREN_FOR_EPHEMERALS, NODE_EXISTS = -101, -102, -103, -108, -110
 NOT_EMPTY, SESSION_EXPIRED, INVALID_ACL, SESSION_MOVED = -111, -112, -114, -118
-PERM_READ, PERM_WRITE, PERM_CREATE, PERM_DELETE, PERM_ADMIN = 1, 2, 4, 8, 16
 CREATED, DELETED, DATA_CHANGED, CHILDREN_CHANGED = 1, 2, 3, 4
 
 OWN_PATHS = (b"/", b"/zookeeper", b"/zookeeper/quota", b"/zookeeper/config")
-CONTAINER_OWNER = 1 << 63
-TTL_OWNER = 0xFF << 56
 TTL_MAX = (1 << 40) - 1
 REMEMBER = 1  # cxid of a create whose session's results are remembered, and of an attach that goes on so
 RESULTS_MAX, RESULT_SIZE_MAX = 128, 16384
@@ -84,62 +98,6 @@ IGNORED = Outcome(None)
 class Moment(NamedTuple):
     zxid: int
     time_ms: int
-
-
-@dataclass
-class Znode:
-    data: bytes | None
-    acl: tuple[Acl, ...]
-    czxid: int
-    mzxid: int
-    pzxid: int
-    ctime_ms: int
-    mtime_ms: int
-    owner: int = 0  # as stored: a session's id, or a container's or TTL's mark
-    version: int = 0
-    children_made: int = 0
-    aversion: int = 0
-    made: int = 0  # its number among all that were ever made: a session's end takes its youngest first
-    children: set[bytes] = field(default_factory=set)
-
-    def stat(self) -> bytes:
-        """The 68 bytes a client sees."""
-        return struct.pack(
-            ">qqqqiiiqiiq",
-            self.czxid,
-            self.mzxid,
-            self.ctime_ms,
-            self.mtime_ms,
-            self.version,
-            wrapped(2 * self.children_made - len(self.children)),
-            self.aversion,
-            wrapped(self.owner, 64) if self.is_ephemeral() else 0,
-            len(self.data or b""),
-            len(self.children),
-            self.pzxid,
-        )
-
-    def __deepcopy__(self, memo: dict[int, object]) -> "Znode":
-        return replace(self, children=set(self.children))
-
-    def is_ephemeral(self) -> bool:
-        return self.owner not in (0, CONTAINER_OWNER) and self.owner >> 56 != 0xFF
-
-    def guard(self) -> bytes:
-        """The ACL vector that says who may know of a change; empty when anyone may."""
-        return b"" if permits(self.acl, PERM_READ, ()) else packed_acl(self.acl)
-
-
-@dataclass
-class Create:
-    """What a create asks for."""
-
-    op: int
-    path: bytes | None
-    data: bytes | None
-    acl: GivenAcl | None
-    flags: int
-    ttl: int
 
 
 class Model:
@@ -307,7 +265,8 @@ class Model:
             changes += self._remove(path, now)
         session = self.sessions[entry.session_id]
         if len(going) < len(owned):
-            step, session.timeout_ms, session.parts = 1 if session.timeout_ms else 2, 0, b""
+            step = 1 if session.timeout_ms else 2
+            session.timeout_ms, session.parts = 0, b""
             return Outcome(OK, b"", tuple(changes), step=step)
         del self.sessions[entry.session_id]
         if self.rules:
@@ -404,7 +363,7 @@ class Model:
                 self.znodes[path] = znode
         self._before = None
 
-    def _operation(self, asked: "Create | Other", session_id: int, who: tuple[Id, ...], now: Moment) -> tuple[bytes, list[Change]]:
+    def _operation(self, asked: Create | Other, session_id: int, who: tuple[Id, ...], now: Moment) -> tuple[bytes, list[Change]]:
         """Does one operation; gives its reply's body and the changes."""
         if isinstance(asked, Create):
             return self._create(asked, session_id, who, now)
@@ -556,45 +515,3 @@ class Model:
             there = []
         self._keep(stats_path)
         self.znodes[stats_path].data = b"count=%d,bytes=%d" % (len(there), sum(len(znode.data or b"") for znode in there))
-
-
-Other = tuple[int, bytes | None, "bytes | GivenAcl | None", int]  # op, path, data or ACL, expected version
-
-
-def taken(op: int, reader: Reader) -> Create | Other:
-    """The operation that the bytes ask for."""
-    path = reader.string()
-    if op in CREATES:
-        data, acl, flags = reader.string(), reader.acl(), reader.number()
-        return Create(op, path, data, acl, flags, reader.long() if op == CREATE_TTL else -1)
-    value = reader.string() if op == SET_DATA else reader.acl() if op == SET_ACL else None
-    return op, path, value, reader.number()
-
-
-def iterate(reader: Reader) -> list[Create | Other]:
-    """The operations of a multi.  Raises WriteError(MarshallingError)."""
-    found: list[Create | Other] = []
-    while True:
-        op, is_done, _ = reader.number(), reader.boolean(), reader.number()
-        if is_done:
-            return found
-        if op not in (*CREATES, DELETE, SET_DATA, CHECK):
-            raise WriteError(MARSHALLING_ERROR)
-        found.append(taken(op, reader))
-
-
-def settled(asked: Create | Other) -> Create | Other:
-    """What a multi makes of an operation.  Raises WriteError(MarshallingError): it refuses the whole."""
-    if not isinstance(asked, Create):
-        if asked[1] is None:
-            raise WriteError(MARSHALLING_ERROR)
-        return asked
-    if asked.path is None:
-        raise WriteError(MARSHALLING_ERROR)
-    if asked.op != CREATE_TTL and (asked.flags not in range(5) or asked.acl is None):
-        raise WriteError(MARSHALLING_ERROR)
-    if asked.op == CREATE_TTL and asked.flags not in (5, 6):
-        asked.op = CREATE
-    if asked.flags == 4:
-        asked.op = CREATE_CONTAINER
-    return asked

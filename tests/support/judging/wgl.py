@@ -24,7 +24,8 @@ from fastzk.defs import OpCode
 from support.history import Connection, History, Request
 from support.judging.sessions import STAT_SIZE
 from support.judging.verdict import Verdict
-from support.model import CREATES, Create, Reader, WriteError, iterate
+from support.model import Reader, WriteError
+from support.model_operations import CREATES, Create, iterate
 
 OK, NO_NODE, BAD_VERSION, NODE_EXISTS, NOT_EMPTY = 0, -101, -103, -110, -111
 CONNECTION_LOSS = -4
