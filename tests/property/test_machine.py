@@ -62,7 +62,7 @@ def expected_items(entry: Entry, outcome: Outcome, zxid: int, worker: int) -> It
     if outcome.err is None or entry.op == 0:
         return
     for event, path, vector in outcome.changes:
-        yield items.change(zxid, event, path, vector)
+        yield items.change(zxid, event, path, vector, ending_id=entry.session_id if entry.op == CLOSE_SESSION else 0)
     if entry.op in (CONFIG, REAP, CLOCK, RULES, ROOM):
         return
     is_expiry = entry.op == CLOSE_SESSION and entry.serial == 0

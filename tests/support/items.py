@@ -40,9 +40,10 @@ class Item:
         return head + self.body + bytes(padding)
 
 
-def change(zxid: int, event: int, path: bytes, vector: bytes = b"") -> Item:
-    """A CHANGE item; `vector` is the ACL that a watcher needs READ in, empty when anyone may read."""
-    return Item(CHANGE, zxid, event=event, connection=len(path), body=path + vector)
+def change(zxid: int, event: int, path: bytes, vector: bytes = b"", *, ending_id: int = 0) -> Item:
+    """A CHANGE item; `vector` is the ACL that a watcher needs READ in, empty when anyone may read; ending_id: the session by whose
+    end it is made."""
+    return Item(CHANGE, zxid, event=event, session_id=ending_id, connection=len(path), body=path + vector)
 
 
 def parse_items(stream: bytes) -> list[Item]:

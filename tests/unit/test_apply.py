@@ -99,8 +99,8 @@ def test_a_session_from_create_to_close() -> None:
 
     zxid = story.zxid
     assert story.apply([entry(CLOSE_SESSION, attach_zxid=new_zxid, serial=1)]) == [
-        items.change(zxid, 2, b"/e"),
-        items.change(zxid, 4, b"/"),
+        items.change(zxid, 2, b"/e", ending_id=SESSION_ID),
+        items.change(zxid, 4, b"/", ending_id=SESSION_ID),
         Item(items.RESULT, zxid, 0, SESSION_ID, new_zxid, 1, 9, 42, 0, b""),
         Item(items.SESSION, zxid, session_id=SESSION_ID, attach_zxid=0),
     ]

@@ -6,7 +6,8 @@ node             role      zxid         behind  connections  latency ms  znodes
 
 Without a quorum nobody tells who the members are: then those are asked that -s names.  A node that stands alone does not say where
 its port of ZooKeeper's protocol is; of that one this tells what a client sees.
-How far an upgrade is, and whether disks are full, they have from `mntr`; who leads, from `conf`; why a node does not serve, from `envi`."""
+How far an upgrade is, and whether disks are full, they have from `mntr`; a leader's number from `conf`; why a node does not
+serve, from `envi`."""
 
 import socket
 import time
