@@ -84,6 +84,27 @@ def test_a_copy_is_made_once(nodes: tuple[Ensemble, Ensemble], clients: tuple[Cl
     assert sorted(target.get_children("/backup/app")) == ["box", "closed", "db", "theirs"]
 
 
+def test_a_copied_queue_whose_numbers_would_not_go_on_is_named(
+    nodes: tuple[Ensemble, Ensemble], clients: tuple[Client, Client], tmp_path: Path
+) -> None:
+    source, target = clients
+    for queue, taken in (("/app/used", 8), ("/app/whole", 0)):
+        for made in [source.create(f"{queue}/job-", sequence=True, makepath=True) for _ in range(10)][:taken]:
+            source.delete(made)
+    source.create("/app/days/1798700000", makepath=True)
+    there, file = ("-s", nodes[0].native_hosts), str(tmp_path / "app.jsonl")
+    fastzk(tmp_path, *there, "export", "/app", file)
+    for top, words in (
+        ("/m", ("mirror", "--once", "--to", nodes[1].native_hosts, "/app", "/m")),
+        ("/c", ("cp", "/app", "/c")),
+        ("/i", ("import", "/i", file)),
+    ):
+        assert f"fastzk: sequence numbers are not copied: below {top}/used the next" in fastzk(tmp_path, *there, *words).stderr
+    assert target.create("/m/used/job-", sequence=True) == "/m/used/job-0000000002"
+    assert target.create("/m/whole/job-", sequence=True) == "/m/whole/job-0000000010"
+    assert fastzk(tmp_path, *there, "cp", "/app/whole", "/w").stderr == ""
+
+
 def test_a_tree_is_not_copied_into_itself(nodes: tuple[Ensemble, Ensemble], clients: tuple[Client, Client], tmp_path: Path) -> None:
     clients[0].create("/app/db", makepath=True)
     host, port = nodes[0].native_hosts.split(":")

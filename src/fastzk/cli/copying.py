@@ -1,7 +1,8 @@
 """What was read of a tree (reading.py), put somewhere else.
 
 Ephemeral znodes belong to somebody's session, so they are not copied; nor is /zookeeper, which the servers keep.  Containers and
-znodes with a time to live become plain ones: what removes them where they come from does not know of the copy.
+znodes with a time to live become plain ones: what removes them where they come from does not know of the copy.  Nor can a client
+say with which number a znode's sequential children go on: tell_numbers() warns where that matters.
 
 Rule: requests go out many at a time, parents first; servers do them in that order.
 Rule: what an ACL closes is at no time open to others, neither the new data nor that from before.  A znode is made with its ACL in
@@ -11,10 +12,14 @@ one step.  To change both of one that is there takes three, and before each of t
     data    and the znodes below
     ACL     as it will be"""
 
+import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import Any, NamedTuple
+
+import click
 
 from fastzk import paths
 from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in
@@ -32,6 +37,7 @@ _CONTAINER, _TTL = -(1 << 63), 0xFF
 ANYONE = Id("world", "anyone")
 CHANGES_TOLD_MAX = 10
 _PARTS_MAX = 2  # that are being made at a time
+_NUMBERED = re.compile(r"(?<![0-9])0[0-9]{9}$")  # the end of a sequential name; without the zero it is rather a time
 
 
 class Copied(NamedTuple):
@@ -50,12 +56,22 @@ class Changes:
         done = {"created": created, "changed": changed, "deleted": deleted}
         self.counts = {name: len(paths) for name, paths in done.items()}
         self.first = [(name, path) for name, paths in done.items() for path in paths[:CHANGES_TOLD_MAX]][:CHANGES_TOLD_MAX]
+        # By parent, the highest number of the sequential znodes among the created.
+        self.numbers: dict[str, int] = {}
+        for path in created:
+            if path[-10:-9] == "0" and _NUMBERED.search(path):
+                self._note(path.rpartition("/")[0] or "/", int(path[-10:]))
 
     def add(self, later: "Changes") -> None:
         """What was done after that."""
         for name, count in later.counts.items():
             self.counts[name] += count
         self.first = [*self.first, *later.first][:CHANGES_TOLD_MAX]
+        for parent, number in later.numbers.items():
+            self._note(parent, number)
+
+    def _note(self, parent: str, number: int) -> None:
+        self.numbers[parent] = max(number, self.numbers.get(parent, 0))
 
     @property
     def count(self) -> int:
@@ -154,6 +170,25 @@ def put(client: Client, top: str, znodes: Sequence[Copied], is_mirror: bool = Fa
     changes = Changes(changed=list(dict.fromkeys(path for path, _ in [*writing, *opening])))
     changes.add(made)
     return changes
+
+
+def tell_numbers(client: Client, changes: Changes) -> bool:
+    """Warns of copies whose next sequential child would not come behind those that were copied; whether there are any."""
+    behind = []
+    for part in batches(changes.numbers):
+        for parent, asked in [(each, client.exists_async(each)) for each in part]:
+            with suppress(NoAuthError):  # who may not read it cannot know
+                # cversion counts children that came and that went, and the next number those that came.
+                if (stat := asked.get()) and (stat.cversion + stat.numChildren) // 2 <= changes.numbers[parent]:
+                    behind.append(parent)
+    if behind:
+        where = behind[0] + (f" and {len(behind) - 1} more" if len(behind) > 1 else "")
+        click.echo(
+            f"fastzk: sequence numbers are not copied: below {where} the next sequential znode gets a lower one than those that "
+            "are there, or fails. Let such a queue run empty before anybody adds to the copy",
+            err=True,
+        )
+    return bool(behind)
 
 
 def drop(client: Client, tops: Sequence[str]) -> Changes:

@@ -32,6 +32,7 @@ from fastzk.cli.copying import (
     is_kept_by_servers,
     placed,
     put,
+    tell_numbers,
 )
 from fastzk.cli.reading import look, read
 from fastzk.cli.walking import below
@@ -64,6 +65,7 @@ class Mirror:
         # The newest question for it, and when it was asked.
         self._sync: AsyncResult[str] | None = None
         self._asked_at = 0.0
+        self._has_told_numbers = False
 
     def level(self) -> Changes:
         """Looks at everything.  Raises click.ClickException when the source is not there."""
@@ -79,6 +81,11 @@ class Mirror:
             changes.add(drop_each(self._target, (path for path in there if not (path in seen or is_kept_by_servers(path)))))
         if self._is_polling:
             self.is_level = not changes.count
+        return self._warned(changes)
+
+    def _warned(self, changes: Changes) -> Changes:
+        """Of sequence numbers, once."""
+        self._has_told_numbers = self._has_told_numbers or tell_numbers(self._target, changes)
         return changes
 
     def _read(self, seen: set[str]) -> Iterator[Sequence[Copied]]:
@@ -144,7 +151,7 @@ class Mirror:
             tops = [path for path in sorted(gone) if paths.parent_of(path) not in gone]
             changes.add(drop(self._target, [placed(self._copy, path[above:]) for path in tops]))
         self._judge(time.monotonic() - (self._asked_at if is_synced else began), is_synced)
-        return changes
+        return self._warned(changes)
 
     def _judge(self, behind_s: float, is_synced: bool) -> None:
         """What was written to the source so long ago is copied: all of it if a sync says so."""

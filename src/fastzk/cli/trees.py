@@ -25,7 +25,7 @@ import click
 
 from fastzk import paths
 from fastzk.cli.connection import Connection, filled, given, pass_connection
-from fastzk.cli.copying import ANYONE, Copied, batches, copy
+from fastzk.cli.copying import ANYONE, Copied, batches, copy, tell_numbers
 from fastzk.cli.files import replacing
 from fastzk.cli.reading import read
 from fastzk.cli.texts import acl_of, data_of_json, json_line, json_of_data, text_encoder, text_of_acl
@@ -180,7 +180,7 @@ def _copy(client: Client, path: str, parts: Iterable[Sequence[Copied]]) -> int:
             count += len(part)
             yield part
 
-    copy(client, path, counted())
+    tell_numbers(client, copy(client, path, counted()))
     return count
 
 
