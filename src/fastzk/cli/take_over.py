@@ -20,6 +20,7 @@ from __future__ import annotations
 import os
 import re
 import socket
+import tempfile
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -51,8 +52,7 @@ def take_over(connection: Connection, members: str, target: str, log_dir: str | 
 
     MEMBERS are HOST:PORT,... of its quorum ports, 2888 as a rule; TARGET is a new directory, for what the nodes begin with.  Each
     step waits for you and says how to go back.  Ctrl-C ends it anywhere."""
-    if os.path.lexists(target) and (not os.path.isdir(target) or os.listdir(target)):
-        raise click.UsageError(f"{target} is there already, and is to be a new directory")
+    _check_target(target)
     guide = Guide()
     try:
         with following(connection, members) as follower:
@@ -102,6 +102,20 @@ class Guide:
         self.way_back = way_back  # from here on: it may have been begun
         click.echo(f"\n{what}\nTo go back: {way_back}.", err=True)
         click.prompt("Enter when it is done", default="", show_default=False, err=True)
+
+
+def _check_target(target: str) -> None:
+    """Whether it is new and can be written, which leaves no trace.  Raises click.UsageError."""
+    there = os.path.abspath(target)
+    while not os.path.lexists(there):
+        there = os.path.dirname(there)
+    try:
+        if os.path.lexists(target) and (not os.path.isdir(target) or os.listdir(target)):
+            raise click.UsageError(f"{target} is there already, and is to be a new directory")
+        with tempfile.TemporaryFile(dir=there, buffering=0) as file:
+            file.write(b"\0")  # a full disk may let a file be made
+    except OSError as error:
+        raise click.UsageError(f"{target} cannot be made: {error.strerror}") from error
 
 
 def _get_level(connection: Connection, follower: Follower, members: str) -> None:
