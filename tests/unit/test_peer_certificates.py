@@ -4,6 +4,7 @@ Method: certificates as `fastzk cert` makes them; the links of two nodes over lo
 
 import logging
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from cryptography import x509
 from fastzk.cli import authority
 from fastzk.config import Address
 from fastzk.node.security.peer_certificates import why_not
-from support.node_certificates import Signer
+from support.node_certificates import NodeFiles, Signer
 from support.sealed_pair import OWN, SIGNER, sealed
 
 
@@ -184,6 +185,50 @@ def test_new_certificates_and_authorities_are_used_and_nothing_is_lost(tmp_path:
         for links, other in ((pair.one, 2), (pair.two, 1)):
             assert pair.receive(links, count) == [(other, [b"%d" % number]) for number in range(count)]
             assert (links.take_lost(), links.take_holes()) == ([], [])
+
+
+@pytest.mark.parametrize(
+    ("slip", "why"),
+    [
+        (lambda files: files.believe(Signer()), "other nodes would refuse this one: unable to get local issuer certificate"),
+        (lambda files: files.show(Signer().sign("127.0.0.1")), "other nodes would refuse this one: unable to get local issuer"),
+        (lambda files: files.show(SIGNER.sign("h9")), "other nodes would refuse this one: node 1 is at 127.0.0.1, and it shows"),
+        (lambda files: files.authorities.write_text((files.authorities.read_text() * 2)[:-200]), "is cut short"),
+    ],
+    ids=["authorities replaced, not joined", "a step too early", "another host's", "a copy that was interrupted"],
+)
+def test_files_that_would_shut_a_node_out_change_nothing(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, slip: Callable[[NodeFiles], None], why: str
+) -> None:
+    with sealed(tmp_path) as pair:
+        before = pair.followed[1].credentials
+        slip(pair.files[1])
+        pair.look()
+        pair.look()
+        assert pair.followed[1].credentials is before
+        (said,) = [each.message for each in caplog.records if each.levelno == logging.ERROR]
+        assert "those from before stay in use" in said
+        assert why in said
+        pair.files[1].show(OWN)
+        pair.files[1].believe(SIGNER)
+        pair.look()
+        assert pair.followed[1].credentials is not before
+
+
+def test_it_is_said_again_when_a_list_does_not_count_for_that(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    with sealed(tmp_path) as pair:
+        pair.files[1].believe(Signer())
+        pair.look()
+        pair.files[1].refuse(SIGNER.sign("stolen"))
+        pair.look()
+    assert caplog.text.count("those from before stay in use between nodes") == 2
+
+
+def test_a_list_counts_though_it_has_the_node_s_own_certificate(tmp_path: Path) -> None:
+    with sealed(tmp_path) as pair:
+        pair.files[1].refuse(OWN)
+        pair.look()
+        assert pair.followed[1].credentials.refused.serials == {OWN.serial_number}
 
 
 def test_a_connection_that_has_carried_much_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -164,4 +164,5 @@ class PeerCertificates:
         if why := why_no_tls(caller, called, is_mutual=True) or why_not(chain[0].der, self._node_id, tls.address.host):
             level, what = (logging.ERROR, "will") if self.is_needed else (logging.WARNING, "would, if they demanded TLS,")
             faults.append(Fault(level, f"{chain[0].where}: other nodes {what} refuse this one: {why}"))
-        return PeerCredentials(called, chain, authorities, faults, refused, caller=caller)
+        shut_out = "" if why == WHY_REFUSED else why  # a list counts, whomever it has
+        return PeerCredentials(called, chain, authorities, faults, refused, shut_out, caller=caller)

@@ -1,9 +1,9 @@
 """The files of TLS: certificate, key, authorities and what is refused, to contexts of ssl, again whenever they change.
 
 Rules: TLS 1.2 and newer.  Files that cannot be used are one clear error: at the start it ends the node, later it is logged and the
-context that was in use stays.  So it does while new ones are not valid and it is.  What else is wrong with them the log tells at
-the start, when it comes about, and once a day (certificate_faults.py).  A key's password stands in a file, since there is
-nobody to ask."""
+context that was in use stays.  So it does while new ones are not valid and it is, or would shut the node out of its ensemble.  What
+else is wrong with them the log tells at the start, when it comes about, and once a day (certificate_faults.py).  A key's password
+stands in a file, since there is nobody to ask."""
 
 from __future__ import annotations
 
@@ -36,6 +36,8 @@ _BLOCK = re.compile(
     re.MULTILINE,
 )
 
+_BEGUN = re.compile(r"(?:^(?:[^\S\n]|\ufeff)*|(?<=-----))-----BEGIN ([A-Z0-9 ]+)-----", re.MULTILINE)
+
 # The key is that of another certificate: of the same kind, or of another (RSA and EC).
 _MISMATCHES = ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED")
 
@@ -53,6 +55,7 @@ class Loaded:
     authorities: list[Dated]
     faults: list[Fault]  # that no time mends
     refused: Refused
+    shut_out: str = ""  # why other nodes with the same authorities would refuse this one
 
     def is_valid(self, now: datetime) -> bool:
         """Whether clients accept the node's own certificate at a time."""
@@ -86,7 +89,7 @@ class CertificateFiles:
     def look(self, now: datetime) -> None:
         """Reads the files anew if they have changed, and tells what is wrong with them, once a day."""
         unusable = self._read_changed()
-        if self._next is not None and (self._next.is_valid(now) or not self.used.is_valid(now)):
+        if self._next is not None and self._is_no_worse(self._next, now):
             self.used, self._next = self._next, None
             if self._tells:
                 logger.info("the certificates have changed and are in use for new connections")
@@ -95,7 +98,18 @@ class CertificateFiles:
         self.days_left = max(0, min(each.days_left(now) for each in (*chain, *alive)))
         dated: list[Dated | Refused] = [*chain, *authorities, self.used.refused]
         aged = [fault for each in dated if (fault := each.fault(now))]
-        self._tell([*([*aged, *unusable, *self._unused(now)] if self._tells else []), *self.used.faults])
+        self._tell([*([*aged, *unusable, *self._unused(now)] if self._tells else []), *self._shutting_out(), *self.used.faults])
+
+    def _is_no_worse(self, new: Loaded, now: datetime) -> bool:
+        """Than what is in use."""
+        return not self.used.is_valid(now) or (new.is_valid(now) and bool(self.used.shut_out or not new.shut_out))
+
+    def _shutting_out(self) -> list[Fault]:
+        """That the newest certificates are not in use for this reason."""
+        if self._next is None or not self._next.shut_out or self.used.shut_out:
+            return []
+        text = f"the certificates have changed, and those from before stay in use between nodes: {self._next.chain[0].where}"
+        return [Fault(logging.ERROR, f"{text}: other nodes would refuse this one: {self._next.shut_out}")]
 
     def _read_changed(self) -> list[Fault]:
         """Reads the files if they have changed, until that succeeds: it may be for want of descriptors that it does not."""
@@ -109,6 +123,8 @@ class CertificateFiles:
             text = f"the certificates have changed and cannot be used, those from before stay in use: {error}"
             return [Fault(logging.ERROR, text)]
         self._seen = marks
+        # Again with each change: who adds to the list of what is refused must hear that it does not count.
+        self._told = [fault for fault in self._told if fault not in self._shutting_out()]
         return []
 
     def _unused(self, now: datetime) -> list[Fault]:
@@ -241,6 +257,8 @@ def read_pem(path: Path, where: str, kind: str, password: bytes = b"") -> list[s
     # What stands between the blocks is for people, and of any encoding.
     text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
     blocks = {re.sub(r"(?<!\s)\s*[\r\n]\s*", "\n", block): name for block, name in _BLOCK.findall(text)}
+    if any(name.endswith(kind) for name in _BEGUN.findall(_BLOCK.sub("\n", text))):
+        raise ConfigError(f"{where}: is cut short: a {kind.lower()} in it has a BEGIN and no END; copy it again")
     wanted = [block for block, name in blocks.items() if name.endswith(kind)]
     if not wanted:
         others = " and ".join(dict.fromkeys(name.lower() for name in blocks.values()))
