@@ -241,6 +241,24 @@ def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: P
         assert says_so(last)
 
 
+def test_restored_ones_name_who_was_forgotten_and_has_joined_the_old_ones(disk: Path, tmp_path: Path) -> None:
+    file = tmp_path / "today"
+    with Ensemble(3, disk) as three:
+        first, second, last = three.nodes
+        fastzk(tmp_path, "backup", str(first.data_dir), str(file))
+        for node in (first, last):
+            node.stop()
+        shutil.rmtree(last.data_dir)
+        last.start()
+        wait_for(lambda: "is new to an ensemble that has been in use" in last.log_tail(), SERVE_S_MAX, "it to hear the old one")
+        for node in (second, first):
+            restore_anew(node, file)
+        said = r"this one and node 3 at \S+ are not of one ensemble, or not of one restore"
+        wait_for(lambda: re.search(said, fastzk(tmp_path, "status", first.zk_host, code=1).stdout), SERVE_S_MAX, "it to be named")
+        restore_anew(last, file)
+        three.wait_all_serving()
+
+
 def test_two_that_were_both_recovered_are_not_told_as_one_ensemble(disk: Path, tmp_path: Path) -> None:
     now_s = time.time()  # in the same second, as by a script: then they lead in one epoch
     with Ensemble(3, disk) as three:

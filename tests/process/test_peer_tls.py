@@ -20,6 +20,7 @@ from fastzk.testing.ensemble import Ensemble, Node, free_ports, monitored, wait_
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.peer_links import Links
 from support.clients import kazoo_client
+from support.command import fastzk
 from support.growing import SUPER, GrowingEnsemble
 from support.node_certificates import NodeFiles, Signer
 from support.recorder import Recorder
@@ -159,6 +160,32 @@ def test_from_the_clear_to_tls_and_to_another_authority_while_clients_write(tmp_
         wait_for_files(ensemble, 3)
         writers.go_on()
         assert epochs == [monitored(node.zk)["zk_applied_zxid"][:-8] for node in ensemble.nodes], "somebody was taken for dead"
+
+
+def test_status_says_that_one_has_missed_the_new_authority_while_all_still_serve(tmp_path: Path) -> None:
+    ensemble, older, newer = Ensemble(3, tmp_path), Signer(), Signer()
+    files = with_files(ensemble, older)
+    first, _, late = ensemble.nodes
+
+    def refusals() -> list[str]:
+        return [monitored(node.zk)["zk_peer_tls_refusals"] for node in ensemble.nodes]
+
+    with ensemble:
+        for each in files[:2]:
+            each.believe(older, newer)
+        wait_for(lambda: all(told(node, "and are in use") for node in ensemble.nodes[:2]), SECONDS, "new files")
+        files[0].show(newer.sign(HOST))
+        wait_for(lambda: refusals() == ["1", "0", "0"], SECONDS, "one to be refused")
+        said = fastzk(tmp_path, "-s", ensemble.native_hosts, "status", code=1).stdout
+        assert f"Certificates are refused between {first.zk_host} and other nodes" in said
+        assert told(first, "no new connection to node 3") == 1
+        files[1].show(newer.sign(HOST))
+        wait_for(lambda: refusals() == ["1", "1", "0"], SECONDS, "the other to be refused")
+        late.stop()
+        late.start()
+        wait_for(lambda: "TLS fails with 2 of" in fastzk(tmp_path, "status", late.zk_host, code=1).stdout, SECONDS, "it to say so")
+        files[2].believe(older, newer)
+        fastzk(tmp_path, "-s", ensemble.native_hosts, "status", "--wait", str(SECONDS))
 
 
 def test_clients_inside_tls_go_over_to_another_authority_while_they_write(tmp_path: Path) -> None:

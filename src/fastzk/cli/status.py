@@ -56,6 +56,7 @@ class Node(NamedTuple):
     is_disk_full: bool = False  # its log waits for room
     is_tree_closed: bool = False  # nothing may grow, since disks are nearly full
     is_disk_stalled: bool = False  # it has room, and does not store what it is given
+    is_tls_refused: bool = False  # it can make no new connection to some node
     leader_id: int = 0  # of one that leads: its own number, if it tells
 
 
@@ -67,7 +68,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
     Gives 1 when one does not serve or only reads, has a full or stalled disk, or is rejoining: it has lost data, and does
-    not count for a majority yet.  And when two lead."""
+    not count for a majority yet.  And when two lead, or nodes refuse each other's certificates."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -127,10 +128,8 @@ def _ports(connection: Connection) -> "Ports":
 
 def _serve(nodes: Sequence[Node]) -> bool:
     """Whether all take writes, and count, in one ensemble."""
-    return not _rivals(nodes) and all(
-        node.role in SERVING and node.role != READ_ONLY and not (node.is_rejoining or node.is_disk_full or node.is_disk_stalled)
-        for node in nodes
-    )
+    troubled = any(node.is_rejoining or node.is_disk_full or node.is_disk_stalled or node.is_tls_refused for node in nodes)
+    return not (troubled or _rivals(nodes)) and all(node.role in SERVING and node.role != READ_ONLY for node in nodes)
 
 
 def _rivals(nodes: Sequence[Node]) -> list[str]:
@@ -247,8 +246,13 @@ def _with_reason(node: Node, tls: "Tls | None", address: Address) -> Node:
 def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
     said = _said(tls, address, b"mntr", "\t")
-    is_full, is_closed, is_stalled = (said.get(name) == "1" for name in ("zk_disk_full", "zk_tree_closed", "zk_disk_stalled"))
-    return node._replace(upgrade=_upgrade_of(said), is_disk_full=is_full, is_tree_closed=is_closed, is_disk_stalled=is_stalled)
+    return node._replace(
+        upgrade=_upgrade_of(said),
+        is_disk_full=said.get("zk_disk_full") == "1",
+        is_tree_closed=said.get("zk_tree_closed") == "1",
+        is_disk_stalled=said.get("zk_disk_stalled") == "1",
+        is_tls_refused=said.get("zk_peer_tls_refusals", "0") != "0",
+    )
 
 
 def _upgrade_of(said: Mapping[str, str]) -> str:
@@ -320,6 +324,8 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
 def _tell_troubles(nodes: Sequence[Node]) -> None:
     if rivals := _rivals(nodes):
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
+    if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
+        click.echo(f"\nCertificates are refused between {refused} and other nodes, as its log says: mend that before any is ended.")
     if stalled := [node.node for node in nodes if node.is_disk_stalled]:
         click.echo(f"\nThe disk is stalled at {', '.join(stalled)}: no write can count on it, so end no other node.")
     if full := [node.node for node in nodes if node.is_disk_full]:

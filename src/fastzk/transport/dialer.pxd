@@ -24,6 +24,8 @@ cdef class Dialer:
     cdef bint _is_clear
     cdef bint _is_clear_next
     cdef double _tell_clear_s
+    cdef bint _was_refused
+    cdef bint _is_successor_refused
 
     @cython.locals(connection=Connection)
     cpdef tend(self, double now_s)

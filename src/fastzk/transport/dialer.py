@@ -59,6 +59,13 @@ class Dialer:
         self._is_clear = False  # without TLS: the last one, and the next one, since TLS has failed and is not needed
         self._is_clear_next = False
         self._tell_clear_s = 0.0
+        # For a certificate, where TLS is needed: the last connection, and what was to take the place of the one that stays.
+        self._was_refused = self._is_successor_refused = False
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether no new connection can be made, since one side refuses the other."""
+        return self._was_refused or self._is_successor_refused
 
     def tend(self, now_s: float) -> None:
         """Takes the next step, if it is time for one."""
@@ -67,6 +74,7 @@ class Dialer:
             if now_s - self._called_s >= STEADY_S:
                 self._tries = 0
                 self._missed_s = self._tell_s = 0.0
+                self._was_refused = False
             self._replace(connection, now_s)
         elif now_s < self._due_s:
             return
@@ -92,6 +100,7 @@ class Dialer:
             self.successor.close()
             self.successor = None
         self._missed_s = self._missed_s or now_s
+        self._was_refused, self._is_successor_refused = self._counts_as_refused(connection), False
         fault = connection.fault or "no answer"
         if connection.is_refused and not self._is_clear and self._tls is not None and not self._tls.is_needed:
             self._is_clear_next, self._due_s = True, now_s
@@ -108,7 +117,12 @@ class Dialer:
     def end_successor(self, now_s: float) -> None:
         """What was to take the connection's place has failed: that stays, and shows what it has shown."""
         if self.connection is not None and self.successor is not None:
-            logger.info("node %d: %s; the connection from before stays", self._node_id, self.successor.fault or "no answer")
+            fault = self.successor.fault or "no answer"
+            if not self._counts_as_refused(self.successor):
+                logger.info("node %d: %s; the connection from before stays", self._node_id, fault)
+            elif not self._is_successor_refused:
+                self._is_successor_refused = True
+                logger.warning("no new connection to node %d can be made, and the one from before stays: %s", self._node_id, fault)
             self.connection.credentials = self.successor.credentials
             self.successor.close()
         self.successor = None
@@ -127,12 +141,15 @@ class Dialer:
                 if connection.certificate is None and self.successor.certificate is not None:
                     self._tell_clear_s = 0.0
                     logger.info("node %d is spoken to inside TLS from now on", self._node_id)
-                self.connection, self.successor = self.successor, None
+                self.connection, self.successor, self._is_successor_refused = self.successor, None, False
                 connection.close()
             elif now_s >= self._due_s:
                 self.end_successor(now_s)
         elif now_s >= self._replace_s and self._is_outdated(connection):
             self.successor = self._call(now_s)
+
+    def _counts_as_refused(self, connection: Connection) -> bool:
+        return connection.is_refused and self._tls is not None and self._tls.is_needed
 
     def _is_outdated(self, connection: Connection) -> bool:
         if self._tls is None:

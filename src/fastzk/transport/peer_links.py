@@ -398,6 +398,10 @@ class Links:
         now_s = time.monotonic()
         return [peer for peer, heard_s in self._foreign.items() if now_s - heard_s < HEARD_S]
 
+    def refusals(self) -> int:
+        """To how many nodes no new connection can be made, since a certificate is refused."""
+        return sum([dialer.is_refused for dialer in self._dialers.values()])
+
     def directory(self, peer: int) -> int:
         """The data directory that a node speaks for.  Whatever one receive() gives of a node is of that one."""
         inbound = self._inbound.get(peer)

@@ -144,6 +144,7 @@ OWN_COUNTERS = (
         ENGINE, "peer_certificate_days", GAUGE, "", "the same of those that nodes show each other; 0: they show none", mntr=NEVER
     ),
     Counter(NODE, "tls_certificate_days_left", GAUGE, "", "days until the next certificate expires; -1: there is none"),
+    Counter(ENGINE, "peer_tls_refusals", GAUGE, "", "nodes to which it can make no new connection, since a certificate is refused"),
     Counter(ARENA, "heap_bytes", GAUGE, "bytes", "memory that the tree takes"),
     Counter(ARENA, "heap_free_bytes", GAUGE, "bytes", "what of it is free, between znodes, and is used before it grows"),
     Counter(ARENA, "room_taken", GAUGE, "bytes", "what the tree counts against its limit", "tree_bytes"),

@@ -102,11 +102,12 @@ class EngineStatus:
         unsound: Iterable[int] = (),
         *,
         foreign: Sequence[int] = (),
+        refusals: int = 0,
         is_founding: bool = False,
         is_unheard: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were, `foreign` those of another ensemble."""
+        did not count when they were, `foreign` those of another ensemble; with so many `refusals` TLS fails."""
         self._ticks += 1
         due_index, matched = self._committed.look(peer.committed_index, now_ms), peer.matched()
         close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}
@@ -141,6 +142,7 @@ class EngineStatus:
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
             "peer_certificate_days": certificate_days,
+            "peer_tls_refusals": refusals,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
             "disk_stalled": int(self._is_disk_stalled),
@@ -151,7 +153,7 @@ class EngineStatus:
         }
         for names, numbers in ((HEARD, heard), (FOREIGN, foreign)):
             for name, first in names.items():
-                values[name] = sum([1 << number - first for number in numbers if first <= number < first + 64])
+                values[name] = sum([1 << number - first for number in set(numbers) if first <= number < first + 64])
         self._page.tell(values)
 
     def _look_at_disk(self, peer: Peer, now_ms: int, lacks_room: bool) -> None:

@@ -42,7 +42,9 @@ def why_not_serving(facts: NodeFacts) -> str:
     reasons = []
     if silent := [each for each in missing if each.node_id not in facts.foreign]:
         reasons.append(f"nothing is heard of {_named(silent)}")
-    if foreign := [each for each in missing if each.node_id in facts.foreign]:
+    if refusals := facts.engine["peer_tls_refusals"]:
+        reasons.append(f"TLS fails with {refusals} of the others, and the log says whose certificate is refused")
+    if foreign := [each for each in voters if each.node_id in facts.foreign and (each in missing or not is_founded)]:
         reasons.append(f"this one and {_named(foreign)} are not of one ensemble, or not of one restore")
     if is_unsound:
         reasons.append("this one has no vote, since it is new or has lost data")

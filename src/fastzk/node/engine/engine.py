@@ -94,6 +94,10 @@ class LinkedNodes:
     def heard(self) -> list[int]:
         return self.links.heard() if self.links is not None else []
 
+    def refusals(self) -> int:
+        """With how many nodes TLS fails."""
+        return self.links.refusals() if self.links is not None else 0
+
     def foreign(self) -> list[int]:
         """The nodes that speak, and are of another ensemble."""
         return self.links.foreign() if self.links is not None else []
@@ -262,7 +266,8 @@ class Engine:
             days,
             core.writer.lacks_room,
             unsound,
-            foreign=self._nodes.foreign(),
+            foreign=[*self._nodes.foreign(), *core.rejoining.unrestored(heard)],
+            refusals=self._nodes.refusals(),
             is_founding=core.rejoining.is_new,
             is_unheard=core.worker_updates.is_unheard,
         )

@@ -172,6 +172,10 @@ class Rejoining:
         """The nodes that must be heard before a new ensemble can begin."""
         return self._formation.missing() if self._formation is not None else []
 
+    def unrestored(self, heard: Iterable[int]) -> list[int]:
+        """Of these, the voters that do not begin with the backup that this node waits to begin with."""
+        return [each for each in heard if each in self.missing()] if self.soundness.base_index else []
+
     def unsound(self) -> set[int]:
         """The other nodes that did not count when they were heard last."""
         return self._others.unsound()
