@@ -4,6 +4,7 @@ Method: a real node with two workers, a client of ZooKeeper's protocol, and the 
 
 import getpass
 import re
+import time
 from pathlib import Path
 
 import pytest
@@ -21,8 +22,8 @@ PREFIX = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} (INFO|ERROR) audit\.S
 
 
 def lines_of(path: Path) -> list[tuple[str, str]]:
-    """Level and fields of each line, with blanks for tabs."""
-    found = [PREFIX.fullmatch(line) for line in path.read_text().splitlines()]
+    """Level and fields of each line, with blanks for tabs; by their times, since each worker writes when it likes."""
+    found = [PREFIX.fullmatch(line) for line in sorted(path.read_text().splitlines(), key=lambda line: line.split()[:2])]
     assert all(found)
     return [(each[1], each[2].replace("\t", " ")) for each in found if each]
 
@@ -56,7 +57,8 @@ def do_all(node: Node) -> str:
     for joining in ("server.2=127.0.0.1:1:2", "finalize"):
         with pytest.raises(ZookeeperError):
             client.reconfig(joining, None, None)
-    client.get("/a")
+    later_s = time.time() + 0.005  # the end is told by another worker, perhaps, and times have milliseconds
+    wait_for(lambda: client.get("/a") and time.time() > later_s, SERVE_S_MAX, "some reads")
     client.stop()
     client.close()
     return session
@@ -67,7 +69,7 @@ def test_changes_are_written_as_zookeeper_does(disk: Path, tmp_path: Path) -> No
     with Ensemble(1, disk, ["--workers", "2", "--audit-log", str(path)]) as ensemble:
         node = ensemble.node(1)
         session = do_all(node)
-        wait_for(lambda: "ephemeralZNode" in path.read_text(), SERVE_S_MAX, "the last line")
+        wait_for(lambda: all(each in path.read_text() for each in ("finalize", "ephemeralZNode")), SERVE_S_MAX, "the last lines")
         moved = path.rename(tmp_path / "audit.1")
         node.stop()
     me = getpass.getuser()

@@ -6,7 +6,8 @@ It is made of what passes between a worker and its engine (EngineLink.take_overh
 of them.  So it has those, too, whose client was gone before the answer, and costs nothing while it is off.
 Ephemerals that go with their session are told by every node, as in ZooKeeper: the client's own node may be down.
 Rules: fields are joined by tabs, and empty ones left out.  Nobody can write a line of his own: what is not printable becomes `?`.
-The file is opened for each batch of lines, so that it can be moved away at any time."""
+The file is opened for each batch of lines, so that it can be moved away at any time.  Each worker writes its own batches, so a
+line has the time at which the worker heard of it: the order of all is that of their times."""
 
 from __future__ import annotations
 
@@ -14,6 +15,7 @@ import logging
 import os
 import pwd
 import struct
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -27,7 +29,7 @@ from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
 from fastzk.wire.records import decode_reply, decode_request
 
-_HEAD = struct.Struct("<II")
+_HEAD = struct.Struct("<IIQ")
 _OP = struct.Struct("<i")  # of a large write
 _ENTRY = struct.Struct("<IIiiQQQHHI")  # entry_t of _core/memory/layout.h
 _ITEM = struct.Struct("<IHHQQQQIiiI")  # item_t
@@ -68,11 +70,9 @@ class AuditFile:
         self._path = path
         self._is_failing = False
 
-    def write(self, lines: Iterable[tuple[bool, str]]) -> None:
-        """Each with whether it tells a success.  Raises OSError."""
-        now = datetime.now()
-        time = f"{now:%Y-%m-%d %H:%M:%S},{now.microsecond // 1000:03}"
-        text = "".join(f"{time} {'INFO' if is_good else 'ERROR'} audit.Slf4jAuditLogger: {line}\n" for is_good, line in lines)
+    def write(self, lines: Iterable[str]) -> None:
+        """Raises OSError."""
+        text = "".join(lines)
         if not text:
             return
         with open(os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600), "ab", buffering=0) as file:
@@ -80,7 +80,7 @@ class AuditFile:
             while data:
                 data = data[file.write(data) :]
 
-    def try_write(self, lines: Sequence[tuple[bool, str]]) -> None:
+    def try_write(self, lines: Sequence[str]) -> None:
         """The same; where it cannot, the log says so, once until it can again."""
         try:
             self.write(lines)
@@ -92,9 +92,17 @@ class AuditFile:
             self._is_failing = False
 
 
-def server_line(operation: str, result: str) -> tuple[bool, str]:
+def server_line(operation: str, result: str) -> str:
     """What the node itself does."""
-    return True, _line(user=_account(), operation=operation, result=result)
+    return next(_stamped(time.time_ns() // 1_000_000, [(True, _line(user=_account(), operation=operation, result=result))]))
+
+
+def _stamped(wall_ms: int, told: Iterable[tuple[bool, str]]) -> Iterator[str]:
+    """Whole lines, of fields and whether they tell a success."""
+    when = ""
+    for is_good, fields in told:
+        when = when or f"{datetime.fromtimestamp(wall_ms // 1000):%Y-%m-%d %H:%M:%S},{wall_ms % 1000:03}"
+        yield f"{when} {'INFO' if is_good else 'ERROR'} audit.Slf4jAuditLogger: {fields}\n"
 
 
 @dataclass(slots=True)
@@ -118,14 +126,14 @@ class Auditor:
         self._has_served = False  # what a node applies before is past, and may have been told before its restart
         self._account = _account()
 
-    def lines(self, passed: bytes) -> Iterator[tuple[bool, str]]:
-        """Each with whether it tells a success."""
+    def lines(self, passed: bytes) -> Iterator[str]:
+        """Each with its end."""
         at = 0
         while at < len(passed):
-            kind, size = _HEAD.unpack_from(passed, at)
+            kind, size, wall_ms = _HEAD.unpack_from(passed, at)
             at += _HEAD.size
             if kind == COMMIT:
-                yield from self._hear_commit(passed, at, at + size)
+                yield from _stamped(wall_ms, self._hear_commit(passed, at, at + size))
             elif kind == STATUS_KIND:
                 self._has_served |= STATUS.unpack_from(passed, at)[-1] == SERVING
             else:

@@ -11,6 +11,7 @@ from fastzk.node.worker.serve cimport Server
 from fastzk.transport._ring cimport Ring
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memset
+from posix.time cimport CLOCK_REALTIME, clock_gettime, timespec
 
 
 class LinkError(Exception):
@@ -63,15 +64,20 @@ cdef class EngineLink:
         self.is_overheard = self.server.keeps_changes = True
 
     def take_overheard(self):
-        """What has passed since."""
+        """What has passed since: of each message u32 kind, u32 size, u64 wall-clock ms, and its payload."""
         cdef bytes passed = buffer_begin(&self.overheard)[:buffer_live(&self.overheard)] if buffer_live(&self.overheard) else b""
         buffer_clear(&self.overheard)
         return passed
 
     cdef void overhear(self, uint16_t kind, const char *body, size_t size) noexcept nogil:
         cdef uint32_t head[2]
+        cdef timespec now
+        cdef uint64_t wall_ms
         head[0], head[1] = kind, <uint32_t>size
+        clock_gettime(CLOCK_REALTIME, &now)
+        wall_ms = <uint64_t>now.tv_sec * 1000 + <uint64_t>now.tv_nsec // 1_000_000
         buffer_append(&self.overheard, head, sizeof(head))
+        buffer_append(&self.overheard, &wall_ms, sizeof(wall_ms))
         buffer_append(&self.overheard, body, size)
 
     cdef bint has_leader(self) noexcept nogil:
