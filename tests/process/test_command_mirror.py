@@ -105,6 +105,27 @@ def test_a_copied_queue_whose_numbers_would_not_go_on_is_named(
     assert fastzk(tmp_path, *there, "cp", "/app/whole", "/w").stderr == ""
 
 
+def test_it_is_said_once_that_what_was_deleted_stays_in_the_copy(
+    nodes: tuple[Ensemble, Ensemble], clients: tuple[Client, Client], tmp_path: Path
+) -> None:
+    source, target = clients
+    for name in ("one", "two"):
+        source.create(f"/app/{name}", makepath=True)
+    with started(
+        [PROGRAM, "-s", nodes[0].native_hosts, "mirror", "--to", nodes[1].native_hosts, "/app", "/c"], tmp_path
+    ) as running:
+        assert running.stderr is not None
+        assert running.stderr.readline() == "fastzk: the copy is level\n"
+        source.delete(source.create("/app/never-copied", ephemeral=True))
+        for name in ("one", "two"):
+            source.delete(f"/app/{name}")
+            source.create(f"/app/after-{name}")
+            wait_for(lambda name=name: target.exists(f"/c/after-{name}"), WAIT_S, "the copy to go on")
+        running.send_signal(signal.SIGINT)
+        said = [line for line in running.stderr if "is level" not in line]
+    assert said == ["fastzk: /c/one stays, as does all that is deleted at the source, unless --delete is given\n"]
+
+
 def test_a_tree_is_not_copied_into_itself(nodes: tuple[Ensemble, Ensemble], clients: tuple[Client, Client], tmp_path: Path) -> None:
     clients[0].create("/app/db", makepath=True)
     host, port = nodes[0].native_hosts.split(":")

@@ -14,7 +14,7 @@ import queue
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, nullcontext
+from contextlib import closing, nullcontext, suppress
 
 import click
 
@@ -40,7 +40,7 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
-from fastzk.errors import ConnectionLoss, NoNodeError, SessionExpiredError, UnimplementedError
+from fastzk.errors import ConnectionLoss, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
 
 POLL_S = 5.0
 LEVEL_S = 1.0  # a copy that is behind by less is level
@@ -65,7 +65,7 @@ class Mirror:
         # The newest question for it, and when it was asked.
         self._sync: AsyncResult[str] | None = None
         self._asked_at = 0.0
-        self._has_told_numbers = False
+        self._has_told_numbers = self._has_told_kept = False
 
     def level(self) -> Changes:
         """Looks at everything.  Raises click.ClickException when the source is not there."""
@@ -146,12 +146,24 @@ class Mirror:
             found = look(self._source, self._top, part)
             changes.add(put(self._target, self._copy, found, is_mirror=True))
             gone |= set(part) - {placed(self._top, each.path) for each in found}
+        above = len(self._top.rstrip("/"))
+        tops = [placed(self._copy, path[above:]) for path in sorted(gone) if paths.parent_of(path) not in gone]
         if self._is_deleting:
-            above = len(self._top.rstrip("/"))
-            tops = [path for path in sorted(gone) if paths.parent_of(path) not in gone]
-            changes.add(drop(self._target, [placed(self._copy, path[above:]) for path in tops]))
+            changes.add(drop(self._target, tops))
+        elif not self._has_told_kept:
+            self._tell_kept(tops)
         self._judge(time.monotonic() - (self._asked_at if is_synced else began), is_synced)
         return self._warned(changes)
+
+    def _tell_kept(self, copies: Sequence[str]) -> None:
+        """Warns of the first of these that is there, though its source has gone."""
+        for path, asked in [(each, self._target.exists_async(each)) for each in copies]:
+            with suppress(NoAuthError):  # then it is there
+                if asked.get() is None:
+                    continue
+            click.echo(f"fastzk: {path} stays, as does all that is deleted at the source, unless --delete is given", err=True)
+            self._has_told_kept = True
+            return
 
     def _judge(self, behind_s: float, is_synced: bool) -> None:
         """What was written to the source so long ago is copied: all of it if a sync says so."""
