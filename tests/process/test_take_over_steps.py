@@ -116,6 +116,7 @@ def test_it_does_not_begin_where_it_could_not_end(server: socket.socket, tmp_pat
     assert "is there already, and is to be a new directory" in refused.stderr
     refused = fastzk(tmp_path, "take-over", "127.0.0.1:1", str(tmp_path / "moved" / "file" / "below"), code=2)
     assert "file/below cannot be made: Not a directory" in refused.stderr
+    assert "TARGET is empty" in fastzk(tmp_path, "take-over", "127.0.0.1:1", "", code=2).stderr
     refused = fastzk(tmp_path, "--connect-timeout", "0.5", "take-over", "127.0.0.1:1", str(tmp_path / "new"), code=69)
     assert "none of 127.0.0.1:1 leads an ensemble of ZooKeeper: 127.0.0.1:1 Connection refused" in refused.stderr
     assert sorted(each.name for each in tmp_path.iterdir() if not each.name.startswith(".")) == ["moved"]

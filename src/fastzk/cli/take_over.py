@@ -106,6 +106,8 @@ class Guide:
 
 def _check_target(target: str) -> None:
     """Whether it is new and can be written, which leaves no trace.  Raises click.UsageError."""
+    if not target:
+        raise click.UsageError("TARGET is empty: is a variable not set?")
     there = os.path.abspath(target)
     while not os.path.lexists(there):
         there = os.path.dirname(there)
