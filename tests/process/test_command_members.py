@@ -3,6 +3,7 @@
 Method: two real nodes; what `fastzk config` prints, saved by editors and shortened, given back to `fastzk reconfig -file`."""
 
 import codecs
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,7 +12,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.errors import BadVersionError, ReconfigInProcessError
-from fastzk.testing.ensemble import free_ports, wait_for
+from fastzk.testing.ensemble import SERVE_S_MAX, free_ports, wait_for
 from support.command import PROGRAM, environment, fastzk
 from support.growing import SUPER, GrowingEnsemble
 
@@ -101,3 +102,27 @@ def test_status_tells_of_a_member_that_has_never_run(ensemble: GrowingEnsemble, 
     assert "were asked" not in fastzk(tmp_path, "status", "--wait", "30", **me).stderr
     fastzk(tmp_path, "reconfig", "-add", f"9=127.0.0.1:{free_ports(1)[0]}:0:observer", **me)
     assert "as before their first start: node 9\n" in fastzk(tmp_path, "status", **me).stderr
+
+
+def test_a_node_that_lost_its_disk_comes_back_with_the_peers_of_its_first_day(disk: Path, tmp_path: Path) -> None:
+    """They do not name who leads now; and where they name no member any more it says so."""
+    with GrowingEnsemble(2, disk) as grown:
+        first, second = grown.nodes
+        later = [grown.add(), grown.add()]
+        me = {"FASTZK_SERVERS": ",".join(node.native_host for node in grown.nodes), "FASTZK_AUTH": f"digest:{SUPER}"}
+
+        def lose_disk() -> None:
+            first.stop()
+            shutil.rmtree(first.data_dir)
+            wait_for(lambda: "leader" in [node.mode() for node in later], SERVE_S_MAX, "a later one to lead")
+            first.start()
+
+        fastzk(tmp_path, "reconfig", "-add", ",".join([grown.spec(second, "observer"), *map(grown.spec, later)]), **me)
+        lose_disk()
+        fastzk(tmp_path, "status", "--wait", "20", first.zk_host)
+        fastzk(tmp_path, "reconfig", "-remove", "2", **me)
+        grown.leave(second)
+        lose_disk()
+        said = "it has no data, and is called by node 3, 4, which --peers does not name"
+        wait_for(lambda: said in fastzk(tmp_path, "status", first.zk_host, code=1).stdout, SERVE_S_MAX, "it to say so")
+        assert "node 3 has data, and --peers does not name it" in first.log_tail()

@@ -16,6 +16,7 @@ cdef class Links:
     cdef long long _node_id
     cdef unsigned long long _uid
     cdef public unsigned long long history
+    cdef unsigned long long _heard_history
     cdef unsigned long long _incarnation
     cdef list _sequence
     cdef readonly AckSender acks
@@ -60,7 +61,7 @@ cdef class Links:
     cdef _end(self, Connection connection, double now_s)
     cdef bint _may_speak(self, Connection connection, long long sender) except -1
 
-    @cython.locals(inbound=Inbound, head=LinkHead, sender="long long", history="unsigned long long", is_head=bint, is_blank=bint)
+    @cython.locals(inbound=Inbound, head=LinkHead, sender="long long", history="unsigned long long", is_head=bint)
     cdef long long _accept(self, Connection connection, list message, double now_s) except -1
 
     @cython.locals(inbound=Inbound)

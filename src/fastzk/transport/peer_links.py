@@ -12,7 +12,8 @@ neither; forwarded writes do, to be sent again at once rather than after a timeo
 `history` tells ensembles apart (storage/history.py); 0 is not known yet, and fits any.  What it does not tell apart: shut_out().
 Inside TLS a node shows a certificate, too, and its words are taken only if that is its own: the members know its host or number.
 Who the members are may change: set_addresses() says whom to talk to.  Anybody with our history is listened to, too: a node
-that was away while the members changed hears of it from nodes that it does not know yet.
+that was away while the members changed hears of it from nodes that it does not know yet.  One that has no history goes by that of
+those it talks to: its --peers may be older than its leader.
 Rule: nothing waits here.  A message to a node that is not connected, or is too far behind, is dropped, since the consensus above
 repeats what matters.
 Rule: without TLS who may connect is limited by the loopback rule (config.py).  Who has connected and does not show within
@@ -80,6 +81,7 @@ class Links:
         self._uid = uid
         # This node's; set when it becomes known.
         self.history = 0
+        self._heard_history = 0  # until then: the last one that a node has shown which we talk to
         self._incarnation = incarnation
         self._tls = tls
         # Sequence of the last message to each node, kept while it is no member: to it we are the same all along.
@@ -252,8 +254,26 @@ class Links:
         return []
 
     def _is_of_ensemble(self, sender: int, history: int) -> bool:
-        """Whether a node shows that it is one of ours: by our history, or, where one of us has none yet, as somebody we talk to."""
-        return history == self.history if history and self.history else sender in self._dialers
+        """Whether a node shows that it is one of ours: by our history, or, where one of us has none yet, as somebody we talk to,
+        or by the history of such a one."""
+        if history and self.history:
+            return history == self.history
+        return sender in self._dialers or (history != 0 and history == self._heard_history)
+
+    def _is_heard_unasked(self, connection: Connection, sender: int, history: int, now_s: float) -> bool:
+        """Whether a node is listened to that we do not talk to; if not, the log is told once."""
+        # Inside TLS nothing speaks for a stranger without a history but an authority, which may have signed others than nodes.
+        if self._is_of_ensemble(sender, history) or not (history or self.history or connection.certificate is not None):
+            return True
+        if history:
+            self._foreign[sender] = now_s
+        if sender not in self._knocked:
+            self._knocked.add(sender)
+            if history:
+                logger.info("node %d has data, and --peers does not name it: it is heard once one is that --peers names", sender)
+            else:
+                logger.info("node %d knocks, and is no member: it is heard once it is added (reconfig)", sender)
+        return False
 
     def _held_bytes(self) -> int:
         """What all callers make this node hold."""
@@ -459,13 +479,11 @@ class Links:
         if self._shut_out and self._shut_out.get(sender) == head.uid:
             self._drop_foreign(sender, ANOTHER_RESTORE, now_s)
             return 0
-        # Inside TLS nothing speaks for a stranger without a history but an authority, which may have signed others than nodes.
-        is_blank = not history and connection.certificate is not None
-        if sender not in self._dialers and (is_blank or self.history != history):
-            if sender not in self._knocked:
-                self._knocked.add(sender)
-                logger.info("node %d knocks, and is no member: it is heard once it is added (reconfig)", sender)
-            return 0
+        if sender not in self._dialers:
+            if not self._is_heard_unasked(connection, sender, history, now_s):
+                return 0
+        elif history:
+            self._heard_history = history
         inbound = self._inbound.get(sender)
         if inbound is None:
             inbound = self._inbound[sender] = Inbound()

@@ -30,6 +30,9 @@ def why_not_serving(facts: NodeFacts) -> str:
         return f"it is no member of its ensemble (nodes {every}): end it, or add it again by reconfig"
     if facts.engine["outside"] and not facts.engine["founding"]:  # it has started since, and applies nothing without a leader
         return "it is no member of its ensemble: end it, or add it again by reconfig"
+    if not facts.zxid and (callers := sorted(facts.foreign - facts.heard - {each.node_id for each in known})):
+        called = f"it has no data, and is called by node {', '.join(map(str, callers))}, which --peers does not name"
+        return f"{called}: if it is of their ensemble, name today's members there, and start it with an empty --data-dir"
     voters = [each for each in known if not each.is_observer]
     missing = [each for each in voters if each.node_id not in (facts.node_id, *facts.heard)]
     is_founded = not facts.engine["founding"]
