@@ -171,9 +171,16 @@ def test_status_says_that_one_has_missed_the_new_authority_while_all_still_serve
         return [monitored(node.zk)["zk_peer_tls_refusals"] for node in ensemble.nodes]
 
     with ensemble:
+        files[0].show(newer.sign(HOST))  # a step too early
+        wait_for(lambda: monitored(first.zk)["zk_tls_files_unused"] == "1", SECONDS, "it to keep what it has")
+        assert (
+            f"New certificate files are not in use at {first.zk_host}" in fastzk(tmp_path, "status", first.zk_host, code=1).stdout
+        )
+        files[0].show(older.sign(HOST))
+        fastzk(tmp_path, "status", "--wait", str(SECONDS), first.zk_host)
         for each in files[:2]:
             each.believe(older, newer)
-        wait_for(lambda: all(told(node, "and are in use") for node in ensemble.nodes[:2]), SECONDS, "new files")
+        wait_for(lambda: [told(node, "and are in use") for node in ensemble.nodes] == [2, 1, 0], SECONDS, "new files")
         files[0].show(newer.sign(HOST))
         wait_for(lambda: refusals() == ["1", "0", "0"], SECONDS, "one to be refused")
         said = fastzk(tmp_path, "-s", ensemble.native_hosts, "status", code=1).stdout

@@ -96,6 +96,12 @@ def test_what_only_a_leader_tells() -> None:
     assert "zk_synced_observers\t2\n" in text(b"mntr", FACTS)
 
 
+@pytest.mark.parametrize(("clients", "nodes"), [(4, 301), (301, 4), (0, 4), (4, 0)])
+def test_of_two_certificates_the_one_counts_that_expires_first(clients: int, nodes: int) -> None:
+    total, engine = FACTS.total | {"tls_certificate_days": clients}, FACTS.engine | {"peer_certificate_days": nodes}
+    assert "zk_tls_certificate_days_left\t3\n" in text(b"mntr", dataclasses.replace(FACTS, total=total, engine=engine))
+
+
 def test_without_tls_no_certificate_expires() -> None:
     plain = dataclasses.replace(FACTS, total=FACTS.total | {"tls_certificate_days": 0})
     assert "zk_tls_certificate_days_left\t-1\n" in text(b"mntr", plain)

@@ -231,6 +231,27 @@ def test_a_list_counts_though_it_has_the_node_s_own_certificate(tmp_path: Path) 
         assert pair.followed[1].credentials.refused.serials == {OWN.serial_number}
 
 
+def test_who_is_believed_no_more_is_not_spoken_to_for_long_and_again_once_it_is(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The other's new connection is refused before the one that it is to replace has been looked at."""
+    monkeypatch.setattr("fastzk.transport.peer_links.RENEW_S", 0.4)
+    monkeypatch.setattr("fastzk.transport.peer_links.LOOK_S", 1.0)
+    newer = Signer()
+    with sealed(tmp_path) as pair:
+        pair.files[2].believe(SIGNER, newer)
+        pair.look()
+        pair.speak()
+        pair.files[1].believe(newer)
+        pair.files[1].show(newer.sign("127.0.0.1"))
+        pair.look()
+        pair.until(lambda: not pair.one.send(2, [b"to a stranger"]))
+        pair.until(lambda: pair.one.refusals() == 1)
+        pair.files[2].show(newer.sign("127.0.0.1"))
+        pair.look()
+        pair.until(lambda: pair.one.refusals() == pair.two.refusals() == 0)
+
+
 def test_a_connection_that_has_carried_much_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """No key may encrypt without end."""
     monkeypatch.setattr("fastzk.transport.dialer.SENT_BYTES_MAX", 1 << 20)

@@ -57,6 +57,7 @@ class Node(NamedTuple):
     is_tree_closed: bool = False  # nothing may grow, since disks are nearly full
     is_disk_stalled: bool = False  # it has room, and does not store what it is given
     is_tls_refused: bool = False  # it can make no new connection to some node
+    has_unused_files: bool = False  # of TLS: it goes on with those from before, and a restart would not
     leader_id: int = 0  # of one that leads: its own number, if it tells
 
 
@@ -68,7 +69,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
     Gives 1 when one does not serve or only reads, has a full or stalled disk, or is rejoining: it has lost data, and does
-    not count for a majority yet.  And when two lead, or nodes refuse each other's certificates."""
+    not count for a majority yet.  And when two lead, or certificates are refused: by other nodes, or as new files."""
     nodes = _waited(connection, addresses, wait_s)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
@@ -128,7 +129,8 @@ def _ports(connection: Connection) -> "Ports":
 
 def _serve(nodes: Sequence[Node]) -> bool:
     """Whether all take writes, and count, in one ensemble."""
-    troubled = any(node.is_rejoining or node.is_disk_full or node.is_disk_stalled or node.is_tls_refused for node in nodes)
+    troubled = any(node.is_rejoining or node.is_disk_full or node.is_disk_stalled for node in nodes)
+    troubled |= any(node.is_tls_refused or node.has_unused_files for node in nodes)
     return not (troubled or _rivals(nodes)) and all(node.role in SERVING and node.role != READ_ONLY for node in nodes)
 
 
@@ -252,6 +254,7 @@ def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
         is_tree_closed=said.get("zk_tree_closed") == "1",
         is_disk_stalled=said.get("zk_disk_stalled") == "1",
         is_tls_refused=said.get("zk_peer_tls_refusals", "0") != "0",
+        has_unused_files=said.get("zk_tls_files_unused") == "1",
     )
 
 
@@ -326,6 +329,8 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
         click.echo(f"\nCertificates are refused between {refused} and other nodes, as its log says: mend that before any is ended.")
+    if unused := ", ".join(node.node for node in nodes if node.has_unused_files):
+        click.echo(f"\nNew certificate files are not in use at {unused}, and its log says why: mend them before it is ended.")
     if stalled := [node.node for node in nodes if node.is_disk_stalled]:
         click.echo(f"\nThe disk is stalled at {', '.join(stalled)}: no write can count on it, so end no other node.")
     if full := [node.node for node in nodes if node.is_disk_full]:

@@ -115,15 +115,17 @@ class Dialer:
         connection.close()
 
     def end_successor(self, now_s: float) -> None:
-        """What was to take the connection's place has failed: that stays, and shows what it has shown."""
+        """What was to take the connection's place has failed: that stays, and shows what it has shown.
+
+        If it was refused another is tried, and the connection stays out of date, to be cut off if others are believed by now."""
         if self.connection is not None and self.successor is not None:
             fault = self.successor.fault or "no answer"
             if not self._counts_as_refused(self.successor):
                 logger.info("node %d: %s; the connection from before stays", self._node_id, fault)
+                self.connection.credentials = self.successor.credentials
             elif not self._is_successor_refused:
                 self._is_successor_refused = True
                 logger.warning("no new connection to node %d can be made, and the one from before stays: %s", self._node_id, fault)
-            self.connection.credentials = self.successor.credentials
             self.successor.close()
         self.successor = None
         self._replace_s = now_s + AGAIN_S

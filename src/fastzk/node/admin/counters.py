@@ -144,6 +144,9 @@ OWN_COUNTERS = (
         ENGINE, "peer_certificate_days", GAUGE, "", "the same of those that nodes show each other; 0: they show none", mntr=NEVER
     ),
     Counter(NODE, "tls_certificate_days_left", GAUGE, "", "days until the next certificate expires; -1: there is none"),
+    Counter(WORKER, "client_files_unused", GAUGE, "", "1 while the files of --zk-tls are not those in use", mntr=NEVER),
+    Counter(ENGINE, "peer_files_unused", GAUGE, "", "the same of those for other nodes", mntr=NEVER),
+    Counter(NODE, "tls_files_unused", GAUGE, "", "1 while certificate files have changed and are not used: the log says why"),
     Counter(ENGINE, "peer_tls_refusals", GAUGE, "", "nodes to which it can make no new connection, since a certificate is refused"),
     Counter(ARENA, "heap_bytes", GAUGE, "bytes", "memory that the tree takes"),
     Counter(ARENA, "heap_free_bytes", GAUGE, "bytes", "what of it is free, between znodes, and is used before it grows"),

@@ -10,7 +10,7 @@ import json
 import logging
 import time
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
@@ -97,17 +97,16 @@ class EngineStatus:
         heard: list[int],
         now_ms: int,
         upgrade: Upgrade,
-        certificate_days: int = 0,
+        tls_counters: Mapping[str, int],
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
         *,
         foreign: Sequence[int] = (),
-        refusals: int = 0,
         is_founding: bool = False,
         is_unheard: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were, `foreign` those of another ensemble; with so many `refusals` TLS fails."""
+        did not count when they were, `foreign` those of another ensemble."""
         self._ticks += 1
         due_index, matched = self._committed.look(peer.committed_index, now_ms), peer.matched()
         close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}
@@ -141,8 +140,7 @@ class EngineStatus:
             "proposal_bytes_last": self._bytes_last,
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
-            "peer_certificate_days": certificate_days,
-            "peer_tls_refusals": refusals,
+            **tls_counters,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
             "disk_stalled": int(self._is_disk_stalled),

@@ -135,8 +135,13 @@ class NodeFacts:
 
     @property
     def tls_certificate_days_left(self) -> int:
-        """-1 without a port inside TLS."""
-        return max(self.total["tls_certificate_days"], self.engine["peer_certificate_days"]) - 1
+        """Of those for clients and for other nodes the sooner; -1 without any."""
+        return min(filter(None, (self.total["tls_certificate_days"], self.engine["peer_certificate_days"])), default=0) - 1
+
+    @property
+    def tls_files_unused(self) -> int:
+        """Of either kind."""
+        return int(bool(self.total["client_files_unused"] or self.engine["peer_files_unused"]))
 
     @property
     def applied_zxid(self) -> str:

@@ -64,10 +64,14 @@ class LinkedNodes:
             fds, tls = setup.ensemble_fds, self._certificates
             self.links = Links(config.node_id, config.peers, fds, incarnation, waiter, uid=setup.uid, tls=tls)
 
-    @property
-    def certificate_days(self) -> int:
-        """Days left to the certificates that nodes show each other, and one; 0: they show none."""
-        return 0 if self._certificates is None else self._certificates.days_left + 1
+    def tls_counters(self) -> dict[str, int]:
+        """Of TLS between nodes, by the names that node/admin/counters.py explains; all 0 without it."""
+        certificates = self._certificates
+        return {
+            "peer_certificate_days": certificates.days_left + 1 if certificates is not None else 0,
+            "peer_files_unused": int(certificates is not None and certificates.has_unused),
+            "peer_tls_refusals": self.links.refusals() if self.links is not None else 0,
+        }
 
     def send(self, node_id: int, message: EnsembleMessage) -> bool:
         return self.links is not None and self.links.send(node_id, encode(message))
@@ -93,10 +97,6 @@ class LinkedNodes:
 
     def heard(self) -> list[int]:
         return self.links.heard() if self.links is not None else []
-
-    def refusals(self) -> int:
-        """With how many nodes TLS fails."""
-        return self.links.refusals() if self.links is not None else 0
 
     def foreign(self) -> list[int]:
         """The nodes that speak, and are of another ensemble."""
@@ -256,18 +256,17 @@ class Engine:
             self._workers.tend()
 
     def _publish(self) -> None:
-        core, heard, days = self._core, self._nodes.heard(), self._nodes.certificate_days
+        core, heard = self._core, self._nodes.heard()
         unsound = core.rejoining.unsound()
         self._tells.publish(
             core.peer,
             heard,
             _monotonic_ms(),
             self._upgrade,
-            days,
+            self._nodes.tls_counters(),
             core.writer.lacks_room,
             unsound,
             foreign=[*self._nodes.foreign(), *core.rejoining.unrestored(heard)],
-            refusals=self._nodes.refusals(),
             is_founding=core.rejoining.is_new,
             is_unheard=core.worker_updates.is_unheard,
         )

@@ -142,6 +142,11 @@ class PeerCertificates:
         """Until the next certificate expires."""
         return self._files.days_left
 
+    @property
+    def has_unused(self) -> bool:
+        """Whether the files have changed to what is not used."""
+        return self._files.has_unused
+
     def follow(self) -> None:
         """From now on a thread looks after the files."""
         self._files.look(datetime.now(UTC))

@@ -80,6 +80,7 @@ class CertificateFiles:
         self._told: list[Fault] = []
         # Until the next of the certificates expires, as of the last look(); 0 from its last day on.
         self.days_left = 0
+        self.has_unused = False  # the files are others than those in use: a restart would meet them
 
     @property
     def context(self) -> ssl.SSLContext:
@@ -93,6 +94,7 @@ class CertificateFiles:
             self.used, self._next = self._next, None
             if self._tells:
                 logger.info("the certificates have changed and are in use for new connections")
+        self.has_unused = bool(unusable) or self._next is not None
         chain, authorities = self.used.chain, self.used.authorities
         alive = [each for each in authorities if each.days_left(now) >= 0] or authorities
         self.days_left = max(0, min(each.days_left(now) for each in (*chain, *alive)))

@@ -44,6 +44,11 @@ class TlsDoor:
         """Until the next certificate expires, as of the last look()."""
         return self._files.days_left
 
+    @property
+    def has_unused(self) -> bool:
+        """Whether the files have changed to what is not used."""
+        return self._files.has_unused
+
     def let_in(self, certificate: bytes | None) -> bytes | None:
         """Who has shown this, as a vector of Id; None: it is refused.  Raises ValueError for a name that makes no sense."""
         if self.is_refused(certificate):

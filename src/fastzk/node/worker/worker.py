@@ -269,6 +269,7 @@ class Worker:
             if self._door.look():
                 self._loop.end_refused(self._door.is_refused)
             self._stats.count(self._config.stats_slot, "tls_certificate_days", self._door.days_left + 1)
+            self._stats.count(self._config.stats_slot, "client_files_unused", int(self._door.has_unused))
         elif self._config.tls is not None:
             self._open_door(self._config.tls)
 
