@@ -60,7 +60,7 @@ class Changes:
         self.numbers: dict[str, int] = {}
         for path in created:
             if path[-10:-9] == "0" and _NUMBERED.search(path):
-                self._note(path.rpartition("/")[0] or "/", int(path[-10:]))
+                self._note(paths.parent_of(path), int(path[-10:]))
 
     def add(self, later: "Changes") -> None:
         """What was done after that."""
