@@ -231,7 +231,8 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
         if _NOT_SERVING in node.fault:
             return _with_reason(node, tls, address)
         if node.role == "leader":
-            node = node._replace(leader_id=int(_said(tls, address, b"conf", "=").get("serverId", 0)))
+            number = _said(tls, address, b"conf", "=").get("serverId", "")
+            node = node._replace(leader_id=int(number) if number.isdecimal() else 0)
         return _with_counters(node, tls, address) if node.role and b"-fastzk-" in answer else node
     except OSError as error:
         if tls is not None and tls.is_refused(error):
@@ -291,16 +292,19 @@ def _parsed(text: str, answer: str) -> Node:
     said = dict(line.split(": ", 1) for line in answer.splitlines() if ": " in line)
     if "Mode" not in said:
         return Node(text, fault=answer.strip())
-    latency = said.get("Latency min/avg/max", "0/0/0").split("/")[1]
-    return Node(
-        text,
-        said["Mode"],
-        int(said.get("Zxid", "0x0"), 16),
-        int(said.get("Connections", 0)),
-        float(latency),
-        int(said.get("Node count", 0)),
-        is_rejoining="Rejoining" in said,
-    )
+    try:
+        _, latency_ms, _ = said.get("Latency min/avg/max", "0/0/0").split("/")
+        return Node(
+            text,
+            said["Mode"],
+            int(said.get("Zxid", "0x0"), 16),
+            int(said.get("Connections", 0)),
+            float(latency_ms),
+            int(said.get("Node count", 0)),
+            is_rejoining="Rejoining" in said,
+        )
+    except ValueError:
+        return Node(text, fault="answers `srvr`, but not as ZooKeeper does: is it another program?")
 
 
 def _tell(connection: Connection, nodes: Sequence[Node]) -> None:

@@ -1,0 +1,50 @@
+"""Goal: `fastzk status` gives a row for a server whose answers it cannot read, and still tells how the others are.
+
+Method: servers on loopback that answer four-letter words with what they are given."""
+
+import json
+import socketserver
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+import pytest
+from click.testing import CliRunner
+
+from fastzk.cli.program import cli
+
+SRVR = "Zookeeper version: 3.9.5\nLatency min/avg/max: 0/0.5/3\nConnections: 2\nZxid: 0x10000002a\nMode: {mode}\nNode count: 7\n"
+
+
+@contextmanager
+def answering(answers: Mapping[str, str]) -> Iterator[str]:
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            self.wfile.write(answers.get(self.rfile.read(4).decode(), "").encode())
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            yield f"127.0.0.1:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+def status(answers: Mapping[str, str]) -> tuple[int, dict[str, object]]:
+    """Of a server with these answers, beside one that is well."""
+    with answering(answers) as odd, answering({"srvr": SRVR.format(mode="follower")}) as well:
+        ended = CliRunner().invoke(cli, ["--json", "status", odd, well], catch_exceptions=False, standalone_mode=False)
+    first, second = json.loads(ended.stdout)
+    assert (second["role"], second["zxid"], second["znodes"]) == ("follower", 0x10000002A, 7)
+    return ended.return_value, first
+
+
+@pytest.mark.parametrize(("usual", "odd"), [("0/0.5/3", "none"), ("0.5", "0,5"), ("0x10000002a", "?"), ("count: 7", "count: 7k")])
+def test_a_figure_that_is_no_number_is_that_servers_fault(usual: str, odd: str) -> None:
+    code, row = status({"srvr": SRVR.format(mode="leader").replace(usual, odd)})
+    assert (code, row["fault"]) == (1, "answers `srvr`, but not as ZooKeeper does: is it another program?")
+
+
+def test_a_leader_need_not_have_a_number() -> None:
+    code, row = status({"srvr": SRVR.format(mode="leader"), "conf": "serverId=first\n"})
+    assert (code, row["role"], row["leader_id"]) == (0, "leader", 0)
