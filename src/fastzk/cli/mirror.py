@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, nullcontext, suppress
+from itertools import chain
 
 import click
 
@@ -157,7 +158,8 @@ class Mirror:
 
     def _tell_kept(self, copies: Sequence[str]) -> None:
         """Warns of the first of these that is there, though its source has gone."""
-        for path, asked in [(each, self._target.exists_async(each)) for each in copies]:
+        parts = ([(each, self._target.exists_async(each)) for each in part] for part in batches(copies))
+        for path, asked in chain.from_iterable(parts):
             with suppress(NoAuthError):  # then it is there
                 if asked.get() is None:
                     continue
