@@ -50,6 +50,19 @@ def test_every_authority_counts_however_files_were_joined(
     assert authorities_in(server.certificate, server.key, joined) == 2
 
 
+def test_a_file_that_ends_within_a_block_is_refused(made: tuple[Certificate, Certificate], tmp_path: Path) -> None:
+    """Dashes alone may be somebody's line below the last one."""
+    ca, server = made
+    first, second, cut = ca.certificate.read_text(), server.certificate.read_text().rstrip(), tmp_path / "cut"
+    for size in (*range(len("-----B"), 40), *range(len(second) - 40, len(second))):
+        cut.write_text(first + second[:size])
+        with pytest.raises(ConfigError, match=f"--tls-ca {cut}: is cut short"):
+            authorities_in(server.certificate, server.key, cut)
+    for end in ("-----", "-----BEGIN PRIVATE", "#-----BEGIN CERT"):
+        cut.write_text(first + end)
+        assert authorities_in(server.certificate, server.key, cut) == 1
+
+
 def test_one_file_may_hold_chain_and_key(made: tuple[Certificate, Certificate], tmp_path: Path) -> None:
     ca, server = made
     whole = tmp_path / "whole"

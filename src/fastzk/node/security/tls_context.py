@@ -259,13 +259,20 @@ def read_pem(path: Path, where: str, kind: str, password: bytes = b"") -> list[s
     # What stands between the blocks is for people, and of any encoding.
     text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8", "replace")
     blocks = {re.sub(r"(?<!\s)\s*[\r\n]\s*", "\n", block): name for block, name in _BLOCK.findall(text)}
-    if any(name.endswith(kind) for name in _BEGUN.findall(_BLOCK.sub("\n", text))):
+    if _is_cut_short(_BLOCK.sub("\n", text), kind):
         raise ConfigError(f"{where}: is cut short: a {kind.lower()} in it has a BEGIN and no END; copy it again")
     wanted = [block for block, name in blocks.items() if name.endswith(kind)]
     if not wanted:
         others = " and ".join(dict.fromkeys(name.lower() for name in blocks.values()))
         raise ConfigError(f"{where}: there is no {kind.lower()} in it, {f'only {others}' if others else 'nor anything of PEM'}")
     return wanted
+
+
+def _is_cut_short(between: str, kind: str) -> bool:
+    """Whether a block of this kind begins in what stands between the whole ones; its first line may lack its end, too."""
+    last = between.rpartition("\n")[2].lstrip(" \t\ufeff")
+    is_line_cut = last.startswith("-----B") and f"-----BEGIN {kind}-----".startswith(last)
+    return is_line_cut or any(name.endswith(kind) for name in _BEGUN.findall(between))
 
 
 @contextmanager
