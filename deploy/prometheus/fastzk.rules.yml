@@ -97,3 +97,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "a certificate of {{ $labels.instance }} expires in {{ $value }} days"
+
+      - alert: FastzkCertificateRefused
+        expr: fastzk_peer_tls_refusals > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can make no new connection to {{ $value }} of the other nodes; its log says why"
+
+      - alert: FastzkCertificateUnused
+        expr: fastzk_tls_files_unused == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not use its new certificate files, and a restart would meet them; its log says why"
