@@ -65,6 +65,9 @@ def test_from_a_former_version_and_back_and_on_to_tls_while_clients_write(day: D
             writer.go_on()
             assert (writer.lost(), writer.sessions_lost) == ([], 0)
 
+        def is_ended() -> bool:
+            return any("hold from now on" in day.machines.services[host].log_path.read_text() for host in HOSTS)
+
         for host, version in (
             (1, VENV),
             (2, VENV),
@@ -85,9 +88,10 @@ def test_from_a_former_version_and_back_and_on_to_tls_while_clients_write(day: D
                 day.type(host, "systemctl restart fastzk")
                 day.type(ADMIN, "fastzk status --wait 60")
                 check()
-        assert "rules" not in "".join(day.type(host, "journalctl -u fastzk") for host in HOSTS)
+        assert not is_ended()
         (command,) = (command for _, command in day.steps("operating.md", "End an upgrade"))
         day.type(ADMIN, command.replace("fastzk", f"fastzk -s zk1:2182,zk2:2182,zk3:2182 {ADMINISTRATOR}"))
+        assert is_ended()
         check()
 
 
