@@ -70,13 +70,18 @@ class Doors:
     @classmethod
     def decode(cls, text: str) -> Doors:
         """What a node has told; what makes no sense tells nothing."""
+        if not are_doors(text):
+            return cls(zk=_address(text))
         words = text.split(" ")
-        if words[0] != _OPENED or len(words) < 5:
-            return cls(zk=_address(text))  # of a version that tells this only
         named, zk, native = map(_address, words[1:4])
         doors = cls(named, zk, native, tuple(int(word) for word in words[4:-1] if word.isdecimal()))
         tls = next((word.removeprefix(_TLS) for word in words[4:-1] if word.startswith(_TLS)), "")
         return replace(doors, tls=_address(f"{doors._host}:{tls}" if tls.isdecimal() else tls))
+
+
+def are_doors(text: str) -> bool:
+    """Whether a node has told all of them, and is not of a version that tells one address only."""
+    return text.startswith(f"{_OPENED} ") and text.count(" ") >= 4
 
 
 def client_address(config: NodeConfig) -> Doors:

@@ -27,7 +27,6 @@ from fastzk._core.apply.blocks import count_entries, make_entry
 from fastzk._core.memory.arena import Arena
 from fastzk.config import NodeConfig
 from fastzk.defs import OpCode
-from fastzk.node.admin.zk_config_text import client_address
 from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.commit_notices import CommitNotices
 from fastzk.node.engine.disk_tasks import DiskTasks, SoundnessBeside
@@ -216,7 +215,9 @@ class NodeCore:
         if self.rejoining.is_new:
             self._agreed_settings.introduce(self._wall_ms)
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
-            self._nodes.send_all(self._present())
+            self._nodes.send_all(present := self._present())
+            for node_id, plain in self.leader_duties.housekeeping.for_former_versions(present):
+                self._nodes.send(node_id, plain)
         self.worker_updates.tick()
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
@@ -255,7 +256,7 @@ class NodeCore:
         """What the others are told: that we are there, and what we are."""
         address = self._config.peers.get(self._config.node_id)
         room = self.agreed_room.facts()
-        return self.rejoining.present(str(client_address(self._config) or ""), str(address or ""), self._silence.told, room)
+        return self.rejoining.present(self.leader_duties.housekeeping.own_doors, str(address or ""), self._silence.told, room)
 
     def _led(self) -> list[int]:
         """The nodes that this one leads; a removed one, too, while it is sent heartbeats, by which it would go on serving."""
