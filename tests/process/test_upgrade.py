@@ -124,6 +124,48 @@ def test_status_names_the_nodes_that_are_still_of_the_former_version(former: Pat
         wait_for(lambda: line in fastzk(disk, "status", ensemble.zk_hosts).stdout.splitlines(), 30, "status to name them")
 
 
+def test_a_former_leader_tells_clients_of_a_new_node_when_that_has_led_before(former: Path, disk: Path) -> None:
+    """Else `fastzk status --wait` waits for it in vain on the way back, and Curator's clients forget it."""
+    ensemble = Ensemble(3, disk)
+    new, *others = ensemble.nodes  # of those that are level the first is asked to lead
+    for node in others:
+        node.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+    with ensemble:
+
+        def is_led(*, by_new: bool) -> bool:
+            ensemble.wait_all_serving()
+            if ((leader := ensemble.leader()) is new) == by_new:
+                return True
+            leader.stop()
+            ensemble.wait_serving([node for node in ensemble.nodes if node is not leader])
+            ensemble.restart(leader)
+            return False
+
+        def config() -> str:
+            return fastzk(disk, "-s", new.native_host, "config").stdout
+
+        wait_for(lambda: is_led(by_new=True), 60, "the new node to lead")
+        wait_for(lambda: ";" not in config(), 10, "its own text")
+        wait_for(lambda: is_led(by_new=False), 30, "a former one to lead")
+        wait_for(lambda: f";{new.zk_host}\n" in config(), 10, "the new node's port")
+        assert f"{new.zk_host}  follower" in fastzk(disk, "-s", new.native_host, "status", "--wait", "10").stdout
+
+
+def test_a_former_version_leaves_a_directory_alone_that_was_just_restored(former: Path, disk: Path, tmp_path: Path) -> None:
+    """It would take the directory for damaged, after which no version founds the ensemble with it."""
+    with Ensemble(1, disk) as first:
+        fastzk(tmp_path, "-s", first.native_hosts, "create", "/kept", "kept")
+        fastzk(tmp_path, "backup", str(first.node(1).data_dir), str(tmp_path / "all"))
+    ensemble = Ensemble(3, disk)
+    for node in ensemble.nodes:
+        options = node.command[len(node_command()) :]
+        fastzk(tmp_path, "restore", str(tmp_path / "all"), *options)
+        ended = subprocess.run([former / "bin" / "fastzk-node", *options], capture_output=True, text=True, timeout=20, check=False)
+        assert "holds data of format 3" in ended.stderr
+    with ensemble:
+        assert fastzk(tmp_path, "-s", ensemble.native_hosts, "get", "/kept").stdout == "kept"
+
+
 @pytest.mark.parametrize("former_count", [1, 2])
 def test_nodes_of_both_versions_found_an_ensemble_and_a_new_one_returns_empty(former: Path, disk: Path, former_count: int) -> None:
     with mixed(former, disk, former_count) as ensemble:

@@ -35,7 +35,7 @@ from fastzk.storage.new_history import (
 )
 from fastzk.storage.recovery import Recovered, recover
 from fastzk.storage.snapshots import SnapshotStore
-from fastzk.storage.stored_state import StoredState, read_directory, read_state
+from fastzk.storage.stored_state import StateDamaged, StoredState, read_directory, read_state
 from fastzk.zookeeper.first_state import check_empty
 from support.stored import ENTRIES, MEMBERS, NODE_ID, SESSION, make_directory
 
@@ -103,6 +103,7 @@ def test_a_restored_member_founds_an_ensemble_and_lacks_nothing(old: Path, tmp_p
             assert (found.soundness.state, found.soundness.base_index) == (SoundState.NEW, found.log.last_index)
             assert (found.snapshot, found.vote) == (found.log.last_index, 0)
             assert found.epoch == NOW_S - FIRST_S
+        assert (path / "identity").read_text().startswith("fastzk 3 "), "an older version would take it for damaged"
         histories.add((found.history, found.log.end.as_tuple()))
         assert {entry.stat().st_mode & 0o077 for entry in path.rglob("*")} == {0}
         directory = DataDirectory.claim(str(path), node_id, (1, 2), MEMBERS.encode())
@@ -171,6 +172,9 @@ def test_a_restore_that_was_cut_short_is_done_by_the_same_again(old: Path, tmp_p
             restore_into(str(path), NODE_ID, read_state(str(old)), members, NOW_S)
         if (path / "identity").exists():
             break
+        if (path / "next").exists():
+            with pytest.raises(StateDamaged, match="was cut short here"):
+                read_state(str(path))
         check_empty(str(path))  # as an import asks, before it reads anything
         assert restore_into(str(path), NODE_ID, read_state(str(old)), members, NOW_S + 60), operation
         started(path, NODE_ID, members)

@@ -16,7 +16,7 @@ ever promised from this directory.  Directories are made with mode 0700, files w
 
 Format 1 named the members in the identity and had neither soundness nor members; such a directory becomes one of format 2 when it
 is opened, if --peers names the nodes that it names.  Format 3 is the same, but for segments of version 2 in its log: it keeps out
-the versions that would take those for damaged."""
+the versions that would take those for damaged.  A directory that begins another history (storage/new_history.py) is made so."""
 
 import errno
 import fcntl
@@ -156,6 +156,8 @@ def whose(disk: Disk, path: str) -> tuple[int, int]:
     """The node whose data a directory holds, and the directory's uid.  Raises IdentityError or OSError."""
     file = f"{path}/{IDENTITY_NAME}"
     if not disk.exists(file):
+        if disk.exists(f"{path}/{NEXT_NAME}"):
+            raise IdentityError(_CUT_SHORT.format(path))
         raise IdentityError(f"{path}: is no data directory of fastzk: it has no {IDENTITY_NAME}")
     try:
         match = _LINE.fullmatch(read_file(disk, file))
@@ -310,6 +312,7 @@ def _told(voters: str) -> str:
 
 
 _STRANGE = "{}: is neither empty nor a data directory of fastzk: it holds {!r}"
+_CUT_SHORT = "{}: `restore`, `recover` or an import was cut short here; do it again, and it goes on"
 
 
 def _refuse_strangers(path: str) -> None:
@@ -321,7 +324,7 @@ def _refuse_strangers(path: str) -> None:
     except OSError as e:
         raise IdentityError(f"{path}: {_explain(e)}") from e
     if NEXT_NAME in strange:
-        raise IdentityError(f"{path}: `restore`, `recover` or an import was cut short here; do it again, and it goes on")
+        raise IdentityError(_CUT_SHORT.format(path))
     if strange and set(strange) <= _LATER:
         raise IdentityError(f"{path}/{IDENTITY_NAME}: missing, though the directory has been in use; {_MEMBERS_ADVICE}")
     if "version-2" in strange:

@@ -39,6 +39,7 @@ from fastzk.storage.data_directory import (
     NEXT_NAME,
     RULES_NAME,
     SNAPSHOTS_NAME,
+    STAMPED_FORMAT,
     IdentityError,
     claimed,
     new_uid,
@@ -141,7 +142,7 @@ def _write_files(disk: Disk, made: str, node_id: int, state: StoredState, epoch:
     CheckedText(disk, made, MEMBERS_NAME, node_id, uid).save(state.members.encode())
     write_rules(disk, made, node_id, uid)
     SoundnessFile(disk, made, node_id, uid).save(Soundness.new(index))
-    write_identity(disk, made, node_id, uid)
+    write_identity(disk, made, node_id, uid, STAMPED_FORMAT)  # older versions would take its soundness for damaged
 
 
 def finish(path: str) -> bool:

@@ -1,6 +1,7 @@
 """When a node begins to write its log's files over, which takes segments of version 2 (docs/internals/log-format.md).
 
-Rule: not before the rules that bring them hold: until an upgrade is ended, the version before must be able to come back.
+Rule: not before the rules that bring them hold: until an upgrade is ended, the version before must be able to come back.  To a
+directory that was restored none can.
 Rule: not before the directory's identity keeps that version out, which would take them for damaged and set them aside.
 Rule: free files that a process before this one has left are removed, beside the turns, and not written over: in a directory
 that was copied while its node ran they may hold anything."""
