@@ -21,7 +21,7 @@ from kazoo.retry import KazooRetry
 from fastzk.node.process import recover
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, wait_for
 from support.clients import kazoo_client
-from support.command import PROGRAM, fastzk
+from support.command import PROGRAM, environment, fastzk
 from support.growing import GrowingEnsemble
 from support.runbook import Hosts, commands
 
@@ -274,6 +274,18 @@ def test_two_that_were_both_recovered_are_not_told_as_one_ensemble(disk: Path, t
         told = fastzk(tmp_path, "status", first.zk_host, second.zk_host, code=1).stdout
         assert f"Several lead: {first.zk_host}, {second.zk_host}." in told
         assert "Several" not in fastzk(tmp_path, "status", first.zk_host, f"localhost:{first.zk[1]}").stdout
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_who_interrupts_a_restore_is_told_that_nothing_is_made(tmp_path: Path, number: signal.Signals) -> None:
+    command = [PROGRAM, "restore", "-", "--data-dir", str(tmp_path / "new")]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, env=environment(tmp_path)) as restoring:
+        restoring.stdin.write(bytes(1 << 20))  # more than a pipe holds: it has begun to read
+        restoring.stdin.flush()
+        restoring.send_signal(number)
+        said = restoring.communicate(timeout=SERVE_S_MAX)[1].decode()
+    assert restoring.returncode == 128 + number
+    assert said.strip() == f"fastzk: interrupted; {tmp_path}/new is not made: do this again before its node is started"
 
 
 def test_one_worker_that_answers_is_enough_and_none_is_not(disk: Path, tmp_path: Path) -> None:

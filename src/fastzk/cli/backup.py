@@ -8,8 +8,8 @@ import stat
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from io import BufferedWriter, FileIO
@@ -88,25 +88,40 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
     NODE_OPTIONS are those that its fastzk-node is started with.  Each node of the new ensemble needs it before its first start."""
     from fastzk.node.engine.logged_members import first_members
     from fastzk.node.main import parse_arguments
-    from fastzk.storage.data_directory import IdentityError
     from fastzk.storage.new_history import ANOTHER_WAS_FINISHED, restore_into
     from fastzk.storage.stored_state import read_state
 
     config = parse_arguments([*node_options, "--insecure-listen"])  # nothing listens here
     path = str(config.data_dir)
-    state = _given_state() if file == "-" else read_state(file)
-    members = replace(first_members(config), version=state.members.version + 1)
-    znodes, time_ms = state.machine.counts["znodes"], state.end.last_time_ms
-    try:
+    with making_directory(path):
+        state = _given_state() if file == "-" else read_state(file)
+        members = replace(first_members(config), version=state.members.version + 1)
+        znodes, time_ms = state.machine.counts["znodes"], state.end.last_time_ms
         if not restore_into(path, config.node_id, state, members, time.time()):
             raise click.ClickException(f"{path}: {ANOTHER_WAS_FINISHED}")
-    except IdentityError as error:
-        raise click.ClickException(str(error)) from error
     text = f"{path}: node {config.node_id} begins with {znodes} znodes, last written to {_time(time_ms)}"
     connection.say({"data_dir": path, "node": config.node_id, "znodes": znodes, "time_ms": time_ms}, text)
 
 
 COMMANDS = [backup, restore]
+
+
+@contextmanager
+def making_directory(path: str) -> Iterator[None]:
+    """Around the making of a data directory.  Who interrupts that is told whether it is made: on an empty one a node starts."""
+    from fastzk.storage.data_directory import IDENTITY_NAME, IdentityError
+
+    identity = f"{path}/{IDENTITY_NAME}"
+    was_used = os.path.exists(identity)
+    try:
+        yield
+    except IdentityError as error:
+        raise click.ClickException(str(error)) from error
+    except (KeyboardInterrupt, SystemExit):
+        is_made = not was_used and os.path.exists(identity)
+        said = "is made all the same" if is_made else "is not made: do this again before its node is started"
+        click.echo(f"\nfastzk: interrupted; {path} {said}", err=True)
+        raise
 
 
 def _given_state() -> "StoredState":

@@ -5,11 +5,13 @@ It works on files, without a server.  Rule: no other command waits for what this
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import click
 
+from fastzk.cli.backup import making_directory
 from fastzk.cli.connection import Connection, pass_connection
 
 if TYPE_CHECKING:
@@ -38,7 +40,6 @@ def import_zookeeper(
     the new ensemble needs the same files, before its first start."""
     from fastzk.node.engine.logged_members import first_members
     from fastzk.node.main import parse_arguments, zookeeper_log_dir
-    from fastzk.storage.data_directory import IdentityError
     from fastzk.storage.new_history import ANOTHER_WAS_FINISHED
     from fastzk.zookeeper.files import check_ended, find_files
     from fastzk.zookeeper.first_state import check_empty, config_version, found_ensemble
@@ -48,7 +49,7 @@ def import_zookeeper(
         raise click.UsageError("--log-dir and --no-log say different things")
     config = parse_arguments([*([] if check else node_options), "--insecure-listen"], is_import=True)  # nothing listens here
     path = str(config.data_dir)
-    try:
+    with nullcontext() if check else making_directory(path):
         if not check:
             check_empty(path)  # before all is read
         files = find_files(data_dir, log_dir or (None if no_log else zookeeper_log_dir(node_options, data_dir)))
@@ -62,8 +63,6 @@ def import_zookeeper(
         members = replace(first_members(config), version=config_version(found) + 1)
         if not found_ensemble(path, config.node_id, found, members, time.time()):
             raise click.ClickException(f"{path}: {ANOTHER_WAS_FINISHED}")
-    except IdentityError as error:
-        raise click.ClickException(str(error)) from error
     connection.say(facts, f"{path}: node {config.node_id} begins with {_told(found)}")
 
 
