@@ -1,4 +1,5 @@
-"""Goal: `fastzk status` gives a row for a server whose answers it cannot read, and still tells how the others are.
+"""Goal: `fastzk status` gives a row for a server whose answers it cannot read, and still tells how the others are; of one
+that says nothing, what it may be.
 
 Method: servers on loopback that answer four-letter words with what they are given."""
 
@@ -12,6 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from fastzk.cli.program import cli
+from fastzk.defs import NOT_SERVING_KEY
 
 SRVR = "Zookeeper version: 3.9.5\nLatency min/avg/max: 0/0.5/3\nConnections: 2\nZxid: 0x10000002a\nMode: {mode}\nNode count: 7\n"
 
@@ -48,3 +50,15 @@ def test_a_figure_that_is_no_number_is_that_servers_fault(usual: str, odd: str) 
 def test_a_leader_need_not_have_a_number() -> None:
     code, row = status({"srvr": SRVR.format(mode="leader"), "conf": "serverId=first\n"})
     assert (code, row["role"], row["leader_id"]) == (0, "leader", 0)
+
+
+@pytest.mark.parametrize(
+    ("envi", "is_ended", "is_suspect"), [("", 1, True), ("", 0, False), (f"{NOT_SERVING_KEY}=its disk is full\n", 1, False)]
+)
+def test_who_neither_serves_nor_says_why_after_an_upgrade_may_be_too_old(envi: str, is_ended: int, is_suspect: bool) -> None:
+    idle = {"srvr": "This ZooKeeper instance is not currently serving requests\n", "envi": envi}
+    mntr = f"zk_upgrade_open\t{1 - is_ended}\nzk_upgrade_ended\t{is_ended}\n"
+    leading = {"srvr": SRVR.format(mode="leader").replace("3.9.5", "3.9.5-fastzk-0.1.0"), "mntr": mntr}
+    with answering(idle) as old, answering(leading) as new:
+        said = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False).stdout
+    assert (f"No reason is given by {old}: is it of a former version?" in said) == is_suspect

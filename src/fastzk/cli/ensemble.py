@@ -314,8 +314,9 @@ def _who_is_missing(client: Client, wanted: str | None) -> str:
     if not new:
         return "too few of the voters that there would be answer; `fastzk status` has who does"
     return (
-        f"{' and '.join(new)} did not come, or did not get all data.  Does it run, with members of the ensemble in its --peers "
-        "and no other ensemble's data, and do they reach each other at these addresses?  Its log says more, and the leader's"
+        f"{' and '.join(new)} did not come, or did not get all data.  Does it run, in the members' version, with some of them in "
+        "its --peers and no other ensemble's data?  Do they reach each other at these addresses, and believe each other's "
+        "certificates?  Its log says more, and the leader's"
     )
 
 

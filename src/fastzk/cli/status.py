@@ -332,7 +332,8 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
     if rivals := _rivals(nodes):
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
-        click.echo(f"\nCertificates are refused between {refused} and other nodes, as its log says: mend that before any is ended.")
+        advice = "mend that before a member is ended, or end one that is none"
+        click.echo(f"\nCertificates are refused between {refused} and other nodes, which the logs there name: {advice}.")
     if unused := ", ".join(node.node for node in nodes if node.has_unused_files):
         click.echo(f"\nNew certificate files are not in use at {unused}, and its log says why: mend them before it is ended.")
     if stalled := [node.node for node in nodes if node.is_disk_stalled]:
@@ -341,6 +342,9 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
         click.echo(f"\nThe disk is full at {', '.join(full)}: no write is stored there until it has room.")
     elif any(node.is_tree_closed for node in nodes):
         click.echo("\nDisks are nearly full: what makes the tree larger is refused, until there is room or something is deleted.")
+    silent = [node.node for node in nodes if node.fault.endswith(f"{_NOT_SERVING} requests")]
+    if silent and any(node.upgrade == ENDED for node in nodes):
+        click.echo(f"\nNo reason is given by {', '.join(silent)}: is it of a former version?  Then it must be upgraded.")
     if _is_upgrade_open(nodes):
         click.echo("\nAn upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
         if former := [node.node for node in nodes if node.upgrade == FORMER]:
