@@ -19,6 +19,7 @@ from fastzk.testing.ensemble import Ensemble, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
 from support.command import fastzk
 from support.day import TLS, VENV, Day, Writer
+from support.growing import SUPER, GrowingEnsemble
 from support.machines import Machines, own_network
 from support.runbook import ADMIN
 
@@ -179,6 +180,25 @@ def test_nodes_of_both_versions_found_an_ensemble_and_a_new_one_returns_empty(fo
         with Client(new.native_host) as client:
             assert client.get("/founded")[0] == b"by both"
         ensemble.digest()
+
+
+@pytest.mark.parametrize("role", ["participant", "observer"])
+def test_a_former_version_does_not_join_a_single_member_whose_upgrade_is_ended(former: Path, disk: Path, role: str) -> None:
+    """As after `recover`.  It would judge writes by its own rules, and have another tree."""
+    with GrowingEnsemble(1, disk) as ensemble:
+        first = ensemble.node(1)
+        wait_for(lambda: "hold from now on" in first.log_path.read_text(), 20, "the newest rules")
+        old = ensemble.add()
+        old.kill9()
+        shutil.rmtree(old.data_dir, ignore_errors=True)
+        old.command = [str(former / "bin" / "fastzk-node"), *old.command[len(node_command()) :]]
+        del old.command[(at := old.command.index("--client-address")) : at + 2]
+        old.start()
+        add = ["-s", first.native_host, "reconfig", "-add", ensemble.spec(old, role)]
+        fastzk(disk, *add, code=int(role == "participant"), FASTZK_AUTH=f"digest:{SUPER}")
+        wait_for(lambda: "dropped a message" in old.log_path.read_text(), 20, "it to refuse the log")
+        wait_for(lambda: not old.mode(), 20, "it to stop serving")
+        fastzk(disk, "-s", first.native_host, "create", "/alone")
 
 
 def test_a_former_version_leaves_a_log_alone_whose_files_are_written_over(former: Path, disk: Path) -> None:

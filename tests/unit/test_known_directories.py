@@ -3,10 +3,12 @@ what a node once had is remembered for it.
 
 Method: one node's knowledge, fed with what others would say."""
 
+import pytest
+
 from fastzk.config import Address
 from fastzk.state.founding import SoundState
 from fastzk.state.known_directories import ABILITIES, CONFIRMED, LACKS, UNHEARD, KnownDirectories
-from fastzk.state.members import Members
+from fastzk.state.members import Member, Members, Role
 
 MEMBERS = Members.from_peers({node_id: Address("h", node_id) for node_id in (1, 2, 3)})
 ABLE = {ABILITIES: 1}
@@ -25,6 +27,16 @@ def test_nobody_is_named_before_every_member_can_read_it() -> None:
     assert known.rejoining(MEMBERS, 3, 33) is None
     known.on_message(3, 33, SOUND, ABLE)
     assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22, 3: 33}
+
+
+@pytest.mark.parametrize("role", ["learner", "observer"])
+def test_one_that_was_alone_is_named_for_who_joins_whether_that_can_read_it_or_not(role: Role) -> None:
+    """So one that cannot is kept out: it would go by other rules."""
+    known, alone = one(), Members(MEMBERS.members[:1])
+    assert known.named(alone, alone) == alone
+    known.on_message(2, 22, NEW, {})
+    joining = Members((*alone.members, Member(2, role, Address("h", 2))))
+    assert known.named(joining, alone).directories == {1: 11}
 
 
 def test_who_may_have_lost_something_is_named_by_rejoining_alone() -> None:

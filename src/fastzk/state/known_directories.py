@@ -6,7 +6,8 @@ whose directory was put back from an older copy learns that it once had more: th
 Rule: what is remembered of a node belongs to one directory, and is forgotten with it.
 Rule: what one node says of itself no other passes on, so that no error outlives who made it.
 Rule: nobody is told of directories in the log before each member is known to understand it: an earlier version would refuse the
-block, and with it the log.  Once one is named, all must.
+block, and with it the log.  Once one is named, all must; and so must whoever joins.  That keeps out the versions that know no
+rules, and would judge writes otherwise than the members.
 
     facts   0        what the sender understands: 1 = members with directories
             256      the last entry that the sender has on its disk, and knows to be committed
@@ -89,7 +90,7 @@ class KnownDirectories:
 
         Who has one keeps it: another takes its place only by rejoining()."""
         names = in_force.directories
-        if not names and not self._may_be_named(members):
+        if not names and not self._may_be_named(members, in_force):
             return members
         for each in members.members:
             known = self._others.get(each.node_id)
@@ -113,6 +114,8 @@ class KnownDirectories:
         is_founder = known.state is SoundState.NEW and self.founding.get(node_id) == known.uid
         return known.state is SoundState.SOUND or is_founder
 
-    def _may_be_named(self, members: Members) -> bool:
-        others = [self._others.get(each.node_id) for each in members.members if each.node_id != self._node_id]
-        return bool(others) and all(other is not None and other.reads_directories for other in others)
+    def _may_be_named(self, members: Members, in_force: Members) -> bool:
+        """Whether there are others, and all can read it but those that only want to join."""
+        staying = {each.node_id for each in members.members} - {self._node_id}
+        others = [self._others.get(each.node_id) for each in in_force.members if each.node_id in staying and each.role != "learner"]
+        return bool(staying) and all(other is not None and other.reads_directories for other in others)
