@@ -332,7 +332,7 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
     if rivals := _rivals(nodes):
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
-        advice = "mend that before a member is ended, or end one that is none"
+        advice = "mend that before any member is ended.  A node that is no member may just be ended"
         click.echo(f"\nCertificates are refused between {refused} and other nodes, which the logs there name: {advice}.")
     if unused := ", ".join(node.node for node in nodes if node.has_unused_files):
         click.echo(f"\nNew certificate files are not in use at {unused}, and its log says why: mend them before it is ended.")
