@@ -8,8 +8,8 @@ import stat
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from io import BufferedWriter, FileIO
@@ -20,6 +20,7 @@ import click
 
 from fastzk.cli.connection import Connection, check_input, pass_connection
 from fastzk.cli.files import replacing
+from fastzk.cli.new_directory import making_directory
 
 if TYPE_CHECKING:
     from fastzk.storage.stored_state import StoredState
@@ -104,24 +105,6 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
 
 
 COMMANDS = [backup, restore]
-
-
-@contextmanager
-def making_directory(path: str) -> Iterator[None]:
-    """Around the making of a data directory.  Who interrupts that is told whether it is made: on an empty one a node starts."""
-    from fastzk.storage.data_directory import IDENTITY_NAME, IdentityError
-
-    identity = f"{path}/{IDENTITY_NAME}"
-    was_used = os.path.exists(identity)
-    try:
-        yield
-    except IdentityError as error:
-        raise click.ClickException(str(error)) from error
-    except (KeyboardInterrupt, SystemExit):
-        is_made = not was_used and os.path.exists(identity)
-        said = "is made all the same" if is_made else "is not made: do this again before its node is started"
-        click.echo(f"\nfastzk: interrupted; {path} {said}", err=True)
-        raise
 
 
 def _given_state() -> "StoredState":

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.cli.backup import making_directory
 from fastzk.cli.connection import Connection, pass_connection
+from fastzk.cli.new_directory import making_directory
 
 if TYPE_CHECKING:
     from fastzk.zookeeper.reading import Found
