@@ -259,7 +259,7 @@ def finalize(connection: Connection) -> None:
     except NewConfigNoQuorumError:
         text = "a member does not answer, or is of an older version; `fastzk status` shows which, as does the leader's log"
         raise click.ClickException(f"nothing is changed: {text}") from None
-    connection.say({"finalized": True}, "all members go by this version's rules, and no upgrade is open")
+    connection.say({"finalized": True}, "this version's rules hold, and no upgrade is open")
 
 
 COMMANDS = [config, reconfig, finalize, setquota, listquota, delquota]
