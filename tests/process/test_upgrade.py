@@ -15,7 +15,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.node.engine.agreed_settings import ASK_MS
-from fastzk.testing.ensemble import Ensemble, node_command, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
 from support.command import fastzk
 from support.day import TLS, VENV, Day, Writer
@@ -182,23 +182,38 @@ def test_nodes_of_both_versions_found_an_ensemble_and_a_new_one_returns_empty(fo
         ensemble.digest()
 
 
+def stopped_former(ensemble: GrowingEnsemble, former: Path) -> Node:
+    """A node of that version with an empty directory, which is to join once the newest rules hold."""
+    wait_for(lambda: "hold from now on" in ensemble.node(1).log_path.read_text(), 20, "the newest rules")
+    old = ensemble.add()
+    old.kill9()
+    shutil.rmtree(old.data_dir, ignore_errors=True)
+    old.command = [str(former / "bin" / "fastzk-node"), *old.command[len(node_command()) :]]
+    del old.command[(at := old.command.index("--client-address")) : at + 2]
+    return old
+
+
 @pytest.mark.parametrize("role", ["participant", "observer"])
 def test_a_former_version_does_not_join_a_single_member_whose_upgrade_is_ended(former: Path, disk: Path, role: str) -> None:
     """As after `recover`.  It would judge writes by its own rules, and have another tree."""
     with GrowingEnsemble(1, disk) as ensemble:
-        first = ensemble.node(1)
-        wait_for(lambda: "hold from now on" in first.log_path.read_text(), 20, "the newest rules")
-        old = ensemble.add()
-        old.kill9()
-        shutil.rmtree(old.data_dir, ignore_errors=True)
-        old.command = [str(former / "bin" / "fastzk-node"), *old.command[len(node_command()) :]]
-        del old.command[(at := old.command.index("--client-address")) : at + 2]
+        first, old = ensemble.node(1), stopped_former(ensemble, former)
         old.start()
+        wait_for(lambda: "knocks" in first.log_path.read_text(), 20, "it to be heard")
         add = ["-s", first.native_host, "reconfig", "-add", ensemble.spec(old, role)]
-        fastzk(disk, *add, code=int(role == "participant"), FASTZK_AUTH=f"digest:{SUPER}")
+        fastzk(disk, *add, code=1, FASTZK_AUTH=f"digest:{SUPER}")
+        assert f"node {old.number} is of a former version" in first.log_path.read_text()
+        assert not old.mode()
+        fastzk(disk, "-s", first.native_host, "create", "/alone")
+
+
+def test_an_observer_of_a_former_version_that_is_started_after_it_was_added_stops_serving(former: Path, disk: Path) -> None:
+    with GrowingEnsemble(1, disk) as ensemble:
+        first, old = ensemble.node(1), stopped_former(ensemble, former)
+        fastzk(disk, "-s", first.native_host, "reconfig", "-add", ensemble.spec(old, "observer"), FASTZK_AUTH=f"digest:{SUPER}")
+        old.start()
         wait_for(lambda: "dropped a message" in old.log_path.read_text(), 20, "it to refuse the log")
         wait_for(lambda: not old.mode(), 20, "it to stop serving")
-        fastzk(disk, "-s", first.native_host, "create", "/alone")
 
 
 def test_a_former_version_leaves_a_log_alone_whose_files_are_written_over(former: Path, disk: Path) -> None:

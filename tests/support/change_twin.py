@@ -49,6 +49,8 @@ class ChangeTwin:
     lacking: list[int] = field(default_factory=list)
     heard_since_ms: int = -1
     is_final: bool = False
+    # Nodes that are heard, and do not know the rules that hold.
+    old: list[int] = field(default_factory=list)
 
     @property
     def last_index(self) -> int:
@@ -68,6 +70,9 @@ class ChangeTwin:
 
     def counted(self, node_id: int) -> int:
         return self.matched(node_id) if node_id == self.node_id or node_id in self.following else -1
+
+    def too_old(self) -> list[int]:
+        return self.old
 
     def clients(self) -> Mapping[int, Address]:
         return {self.node_id: Address("127.0.0.1", 2180 + self.node_id)}

@@ -20,7 +20,6 @@ from fastzk.node.engine.housekeeping import CONFIG_MS, SWEEP_MS, Housekeeping, c
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
 from fastzk.state.members import Members
-from fastzk.wire.ensemble import Present
 
 PEERS = "1=127.0.0.1:2881,2=127.0.0.1:2882,3=[::1]:2883"
 FULL = (
@@ -133,16 +132,6 @@ def test_plain_ports_that_were_published_once_are_taken_back() -> None:
     (entry,) = housekeeping.due(1, 0, 0, 1, first_members(ensemble()), is_idle=True)
     assert b";" not in entry
     assert b"#clients.2=127.0.0.1:2182 -\n" in entry, "our own clients may know"
-
-
-def test_a_former_version_is_told_one_address_for_as_long_as_it_is_one(arena: Arena) -> None:
-    housekeeping = Housekeeping(ensemble(), Twin(), arena)
-    present = Present(housekeeping.own_doors, uid=7)
-    housekeeping.on_client_address(2, OLD_SECOND)
-    housekeeping.on_client_address(3, str(SECOND))
-    assert housekeeping.for_former_versions(present) == [(2, Present("127.0.0.1:2181", uid=7))]
-    housekeeping.on_client_address(2, str(SECOND))
-    assert housekeeping.for_former_versions(present) == []
 
 
 def test_containers_are_minded_less_often_than_times_to_live(arena: Arena) -> None:

@@ -96,6 +96,16 @@ def test_a_head_says_what_its_version_reads(pair: Pair) -> None:
     assert not pair.two.knows_synced(1)
 
 
+def test_a_former_version_is_known_by_its_heads_until_it_is_upgraded_though_it_is_no_member(pair: Pair) -> None:
+    pair.two.history = 7
+    with bare(pair) as dealer:
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 9, 1, 0, 5, 1), b"knocks"])
+        pair.until(lambda: pair.two.former() == [9])
+        assert 9 not in pair.two.heard()
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 3, 9, 1, 0, 6, 1), b"knocks"])
+        pair.until(lambda: pair.two.former() == [])
+
+
 def test_a_directory_that_the_log_names_is_heard_at_once(pair: Pair) -> None:
     pair.send(pair.one, 2, b"of the former one")
     pair.receive(pair.two, 1)

@@ -165,6 +165,35 @@ def test_one_that_stands_still_does_not_become_a_voter() -> None:
     assert story.driver.is_idle
 
 
+@pytest.mark.parametrize("role", ["participant", "observer"])
+def test_a_former_version_is_refused_at_once(role: str) -> None:
+    story = Story()
+    story.twin.old = [4]
+    story.ask(body([spec(4, role)]))
+    story.commit()
+    assert (story.steps, story.twin.answers) == ([], [(7, ErrorCode.NEW_CONFIG_NO_QUORUM)])
+
+
+def test_a_former_version_that_is_started_later_becomes_no_voter_though_it_is_level() -> None:
+    story = Story()
+    story.ask(body([spec(4)]))
+    story.commit()
+    story.twin.old = [4]
+    story.catch_up(4)
+    assert story.steps[-1] == THREE
+    assert story.twin.answers == [(7, ErrorCode.NEW_CONFIG_NO_QUORUM)]
+
+
+def test_an_observer_of_a_former_version_is_not_promoted_and_holds_up_no_other_change() -> None:
+    story = Story(Members((*THREE.members, member(4, "observer"))))
+    story.twin.old = [4]
+    story.catch_up(4)
+    for serial, request in enumerate([body([spec(4)]), body([spec(5, "observer")]), body(leaving=[4])], 3):
+        story.ask(request, serial=serial)
+        story.commit()
+    assert [code for _, code in story.twin.answers] == [ErrorCode.NEW_CONFIG_NO_QUORUM, 0, 0]
+
+
 def test_one_that_comes_nearer_gets_its_time() -> None:
     story = Story()
     for serial in range(3, 9):

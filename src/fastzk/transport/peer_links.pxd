@@ -31,6 +31,7 @@ cdef class Links:
     cdef object _stranger_time
     cdef object _tls
     cdef set _knocked
+    cdef dict _former
     cdef dict _foreign
     cdef dict _shut_out
     cdef list _listeners

@@ -102,6 +102,8 @@ class Links:
         self._stranger_time = StrangerTime()
         # Nodes that are no members and have said something, as a node does that is to be added.
         self._knocked: set[int] = set()
+        # When those spoke last, members or not, whose heads name no abilities.
+        self._former: dict[int, float] = {}
         # Nodes of another ensemble, and when they spoke last; of those that have our history the directory, by node.
         self._foreign: dict[int, float] = {}
         self._shut_out: dict[int, int] = {}
@@ -413,6 +415,11 @@ class Links:
         now_s = time.monotonic()
         return [peer for peer, inbound in self._inbound.items() if inbound.uid and now_s - inbound.heard_s < HEARD_S]
 
+    def former(self) -> list[int]:
+        """The same of those that are of version 5bc7fca, with such as only knock."""
+        now_s = time.monotonic()
+        return [peer for peer, heard_s in self._former.items() if now_s - heard_s < HEARD_S]
+
     def foreign(self) -> list[int]:
         """The same of those that are of another ensemble."""
         now_s = time.monotonic()
@@ -479,6 +486,10 @@ class Links:
         if self._shut_out and self._shut_out.get(sender) == head.uid:
             self._drop_foreign(sender, ANOTHER_RESTORE, now_s)
             return 0
+        if not head.knows_askers:
+            self._former[sender] = now_s
+        elif self._former:
+            self._former.pop(sender, None)
         if sender not in self._dialers:
             if not self._is_heard_unasked(connection, sender, history, now_s):
                 return 0

@@ -7,7 +7,7 @@ Rule: a node knows the time and the world through its ports only; everything it 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -36,6 +36,7 @@ from support.checkers import Violation
 from support.disk import SimulatedDisk, Stopped
 from support.world.admin import SUPER_DIGEST
 from support.world.disk_threads import SimSnapshotRun, SimTaskThread
+from support.world.watched import WatchedAppender, WatchedCore
 from support.world.worker import SimWorker
 
 if TYPE_CHECKING:
@@ -44,28 +45,6 @@ if TYPE_CHECKING:
 ARENA_BYTES = 1 << 20
 DATA = "/data"
 RAFT_KINDS = (VOTE, VOTE_REPLY, APPEND, APPEND_REPLY, SYNCED)
-
-
-class WatchedCore(NodeCore):
-    """The production core; what it applies is shown to the judge."""
-
-    on_applied: Callable[[Range], None]
-
-    def _apply(self, batch: Range) -> None:
-        super()._apply(batch)
-        self.on_applied(batch)
-
-
-class _Appender(SimulatedAppender):
-    """The log thread's twin; says when it is told to cut."""
-
-    on_cut: Callable[[], None]
-
-    def cut(self, removed: Sequence[int], target: int, target_offset: int, end: tuple[int, int, int, int]) -> None:
-        super().cut(removed, target, target_offset, end)
-        self.on_cut()
-
-
 Envelope = tuple[int, int, int, int, list[bytes]]  # uid, history, incarnation, sequence, parts
 
 
@@ -294,7 +273,7 @@ class Host:
     def _make_appender(self, log: SegmentLog) -> SimulatedAppender:
         segment, size = log.last_segment()
         most = self.world.draw.segment_bytes_max
-        self._appender = _Appender(log.disk, log.directory, segment, log.offset, size, replace(log.end), most)
+        self._appender = WatchedAppender(log.disk, log.directory, segment, log.offset, size, replace(log.end), most)
         self._appender.zeros_ahead = 4096
         self._appender.on_cut = lambda: self.world.count("log cut")
         return self._appender
@@ -498,6 +477,9 @@ class Host:
         now_s = self.world.heap.now_us / 1_000_000
         return [peer for peer, inbound in self._inbound.items() if inbound.uid and now_s - inbound.heard_s < HEARD_S]
 
+    def former(self) -> list[int]:
+        return []
+
     def set_addresses(self, addresses: Mapping[int, Address]) -> None:
         self._targets = [node_id for node_id in addresses if node_id != self.node_id and node_id in self.world.hosts]
 
@@ -596,4 +578,4 @@ class Host:
         pass
 
 
-__all__ = ["DATA", "Host", "WatchedCore"]
+__all__ = ["DATA", "Host"]

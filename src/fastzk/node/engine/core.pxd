@@ -75,6 +75,7 @@ cdef class NodeCore:
     cdef ReadIndex _read_index
     cdef readonly long long next_tick_ms
     cdef object _peer_addresses
+    cdef object _presence
     cdef readonly object leader_duties
     cdef object _reconfig
     cdef bint _is_reconfiguring

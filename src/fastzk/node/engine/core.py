@@ -40,6 +40,7 @@ from fastzk.node.engine.log_matching import LogMatching
 from fastzk.node.engine.logged_members import LoggedMembers
 from fastzk.node.engine.peer_addresses import PeerAddresses
 from fastzk.node.engine.ports import World
+from fastzk.node.engine.presence import Presence
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
 from fastzk.node.engine.session_clock import SessionClock
@@ -53,8 +54,6 @@ from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.raft.ready import Ready
-from fastzk.state.founding import SoundState
-from fastzk.state.known_directories import UNHEARD
 from fastzk.storage.disk_thread import Task
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.wire.clock_messages import Clock
@@ -117,9 +116,24 @@ class NodeCore:
         self._read_index = ReadIndex(config.node_id, self.peer, self.machine, world)
         self.next_tick_ms = now_ms + limits.TICK_MS
         self._peer_addresses = PeerAddresses(config, self._logged_members, world.nodes)
-        housekeeping = Housekeeping(config, self.machine, arena)
+        self._take_up_duties(Housekeeping(config, self.machine, arena))
+
+    def _take_up_duties(self, housekeeping: Housekeeping) -> None:
+        """The parts that work with most of the others."""
+        self._presence = Presence(
+            self._config,
+            self._world,
+            self.peer,
+            self.rejoining,
+            self._silence,
+            self.agreed_room,
+            housekeeping,
+            self.worker_updates,
+            self._peer_addresses,
+        )
         self.leader_duties = LeaderDuties(
-            config,
+            self._config,
+            self._nodes,
             self.proposing,
             self.ask_again,
             self.peer,
@@ -215,9 +229,7 @@ class NodeCore:
         if self.rejoining.is_new:
             self._agreed_settings.introduce(self._wall_ms)
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
-            self._nodes.send_all(present := self._present())
-            for node_id, plain in self.leader_duties.housekeeping.for_former_versions(present):
-                self._nodes.send(node_id, plain)
+            self._presence.tell_all()
         self.worker_updates.tick()
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
@@ -246,17 +258,11 @@ class NodeCore:
         self.writer.raise_failure()
         self._log_format.tend(self.machine.rules)
         if self.snapshots.save_room(self.agreed_room.look(self.snapshots.needed())):
-            self._nodes.send_all(self._present())
+            self._presence.tell_all()
         self._trees.compare(self.peer.membership.voters, self._now_ms)
         if self.snapshots.tend(self._sharing.fetched()):
             self.peer.purged()
         self._peer_addresses.tick(self._now_ms)
-
-    def _present(self) -> Present:
-        """What the others are told: that we are there, and what we are."""
-        address = self._config.peers.get(self._config.node_id)
-        room = self.agreed_room.facts()
-        return self.rejoining.present(self.leader_duties.housekeeping.own_doors, str(address or ""), self._silence.told, room)
 
     def _led(self) -> list[int]:
         """The nodes that this one leads; a removed one, too, while it is sent heartbeats, by which it would go on serving."""
@@ -265,7 +271,7 @@ class NodeCore:
     def on_node_message(self, sender: int, message: EnsembleMessage) -> None:
         """Another node said something.  Raises ProtocolError, and changes nothing, if no correct node says it."""
         if self._silence.heard(sender, self._ticks):
-            self._nodes.send(sender, self._present())
+            self._presence.tell(sender)
         if isinstance(message, AppendReply):
             self._hear_reply(sender, message)
         elif isinstance(message, Append):
@@ -306,7 +312,7 @@ class NodeCore:
             case Resend():
                 self.worker_updates.lose()
             case Present():
-                self._hear_present(sender, message)
+                self._presence.on_message(sender, message, self._now_ms)
             case Sample():
                 self._trees.on_message(sender, message)
             case Load():
@@ -326,18 +332,8 @@ class NodeCore:
                 self._fetching.on_message(sender, message, self._now_ms)
             case Vote() | VoteReply() | TimeoutNow():
                 if isinstance(message, Vote) and self.rejoining.holds_more(message.last_index):
-                    self._nodes.send(sender, self._present())  # else it might win with the vote of an older copy
+                    self._presence.tell(sender)  # else it might win with the vote of an older copy
                 self.peer.step(message)
-
-    def _hear_present(self, sender: int, present: Present) -> None:
-        self.leader_duties.housekeeping.on_client_address(sender, present.client_address)
-        self.agreed_room.on_message(sender, dict(present.uids), self._now_ms)
-        self.rejoining.on_message(sender, present, self._world.random.getrandbits(64) | 1, self.peer)
-        if sender == self.peer.leader_id:
-            self.worker_updates.hear_silence(dict(present.uids).get(UNHEARD + self._config.node_id, 0), self._now_ms)
-        if present.state is SoundState.NEW and not self.rejoining.is_new:
-            self._nodes.send(sender, self._present())
-        self._peer_addresses.on_message(sender, present.address, self._now_ms)
 
     def node_lost(self, node_id: int) -> None:
         """Another node has closed its link."""
@@ -349,7 +345,7 @@ class NodeCore:
 
     def node_found(self, node_id: int) -> None:
         """A link to another node was made: it need not wait to hear who is there, and who leads."""
-        self._nodes.send(node_id, self._present())
+        self._presence.tell(node_id)
         self.peer.peer_found(node_id)
 
     def node_skipped(self, node_id: int) -> None:

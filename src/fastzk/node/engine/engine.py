@@ -98,6 +98,9 @@ class LinkedNodes:
     def heard(self) -> list[int]:
         return self.links.heard() if self.links is not None else []
 
+    def former(self) -> list[int]:
+        return self.links.former() if self.links is not None else []
+
     def foreign(self) -> list[int]:
         """The nodes that speak, and are of another ensemble."""
         return self.links.foreign() if self.links is not None else []

@@ -8,12 +8,11 @@ Both are entries without a session, and say what they want, not what to do: each
 it still holds.  So a proposal that comes late, twice or in vain does no harm; what this file adds is that it happens seldom.
 Rules: one round of proposals is under way at most: the next begins when all of the last is applied, or the leader has changed.
 Client addresses of nodes that have not said anything yet are taken from the znode, so that a new leader that knows less does
-not write less.  What this node says of its own comes from here, too, in the form that each other one understands."""
+not write less."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from typing import Any, Protocol
 
 from fastzk._core.apply.blocks import make_entry
@@ -21,9 +20,8 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.reads import answer
 from fastzk.config import NodeConfig
 from fastzk.defs import OpCode
-from fastzk.node.admin.zk_config_text import Doors, are_doors, client_address, doors_in, members_text
+from fastzk.node.admin.zk_config_text import Doors, client_address, doors_in, members_text
 from fastzk.state.members import Members
-from fastzk.wire.ensemble import Present
 from fastzk.wire.jute import BUFFER, STRING, RecordError, decode_fields, encode_fields
 
 CONFIG_PATH = b"/zookeeper/config"
@@ -51,9 +49,6 @@ class Housekeeping:
         self._arena = arena
         # Where nodes have said that their clients come in.
         self._clients = {config.node_id: client_address(config)}
-        self.own_doors = str(self._clients[config.node_id])  # as the others are told
-        # Nodes of a version that tells one address, and understands no more.
-        self._former: set[int] = set()
         # Epoch in which the fields below count.
         self._epoch = -1
         # Where the sweep is; a new one begins at 0 when its time has come.
@@ -69,16 +64,6 @@ class Housekeeping:
     def on_client_address(self, node_id: int, text: str) -> None:
         """Another node has said where its clients come in."""
         self._clients[node_id] = Doors.decode(text)
-        if are_doors(text):
-            self._former.discard(node_id)
-        else:
-            self._former.add(node_id)
-
-    def for_former_versions(self, present: Present) -> list[tuple[int, Present]]:
-        """Who is to be told that once more, with one address: as a leader it would name all members to clients but this one."""
-        own = self._clients[self._config.node_id]
-        address = own.named or own.zk
-        return [(each, replace(present, client_address=str(address))) for each in sorted(self._former) if address]
 
     def clients(self) -> Mapping[int, Any]:
         """The Doors of the nodes, as far as they are known."""

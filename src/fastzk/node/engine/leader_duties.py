@@ -19,6 +19,7 @@ from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.agreed_settings import AgreedSettings
 from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.peer_addresses import PeerAddresses
+from fastzk.node.engine.ports import Nodes
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.reconfig import ReconfigDriver
 from fastzk.node.engine.rejoin import Rejoining
@@ -36,6 +37,7 @@ class LeaderDuties:
     def __init__(
         self,
         config: NodeConfig,
+        nodes: Nodes,
         proposing: Proposing,
         ask_again: Callable[[int], bool],
         peer: Peer,
@@ -48,6 +50,7 @@ class LeaderDuties:
         agreed_room: AgreedRoom,
     ) -> None:
         self._config = config
+        self._nodes = nodes
         self._proposing = proposing
         # Has a node's workers send again what is unanswered; False when it could not be told.
         self.ask_again = ask_again
@@ -156,6 +159,9 @@ class LeaderDuties:
         if node_id == self.node_id:
             return self._peer.last_index if self._rejoining.is_sound else -1
         return self._peer.counted().get(node_id, -1) if node_id in self._peer.streaming() else -1
+
+    def too_old(self) -> list[int]:
+        return self._nodes.former() if self._machine.rules > 0 else []
 
     def clients(self) -> Mapping[int, Address]:
         return self.housekeeping.clients()

@@ -59,6 +59,9 @@ class Nodes(Protocol):
     def heard(self) -> list[int]:
         """Those that have said something of late."""
 
+    def former(self) -> list[int]:
+        """Those that have spoken of late, members or not, and whose version knows no rules, and one address for clients only."""
+
     def set_addresses(self, addresses: Mapping[int, Address]) -> None:
         """These are the nodes to talk to from now on."""
 

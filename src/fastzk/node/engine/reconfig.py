@@ -79,6 +79,9 @@ class Ensemble(Protocol):
     def counted(self, node_id: int) -> int:
         """The same of a node that is sound and follows now, or is this one; below 0 of any other."""
 
+    def too_old(self) -> list[int]:
+        """Nodes that are heard, and would judge writes by older rules than those that hold."""
+
     def clients(self) -> Mapping[int, Doors | Address]:
         """Where nodes say that their clients come in, or only where they are to go."""
 
@@ -266,6 +269,8 @@ class ReconfigDriver:
         now = self._now()
         wanted = wanted_members(request, now)
         self._check_clients(now, wanted)
+        if old := self._too_old(now, wanted):
+            raise ReconfigError(ErrorCode.NEW_CONFIG_NO_QUORUM, _upgrade_first(old))
         new = new_voters(now, wanted)
         possible = sum(each in new or self._ensemble.counted(each) >= 0 for each in wanted.ids("voter"))
         if not _is_majority(possible, wanted):
@@ -295,6 +300,11 @@ class ReconfigDriver:
                 ports = ", ".join(map(str, doors.ports))
                 reason = f"node {each.node_id} does not listen for clients at port {each.client.port}, but at {ports}"
                 raise ReconfigError(ErrorCode.BAD_ARGUMENTS, f"{reason} (--zk, --zk-tls; --client-address names another one)")
+
+    def _too_old(self, now: Members, wanted: Members) -> list[int]:
+        """Of those that are to join, or to become voters."""
+        coming = {*new_voters(now, wanted), *(each for each in wanted.ids("observer") if now.get(each) is None)}
+        return sorted(coming.intersection(self._ensemble.too_old()))
 
     def _heir(self, now: Members, wanted: Members) -> int:
         """Who is to lead instead of this node, if it will not be a voter: the one that is furthest; 0 for nobody."""
@@ -351,6 +361,8 @@ class ReconfigDriver:
             if not self._ensemble.is_free or (learning != now and not self._ensemble.propose_members(learning, [])):
                 return False
             self._target_index = self._ensemble.last_index
+        if old := self._too_old(now, wanted):  # started since
+            return self._ensemble.is_free and self._give_up(now, _upgrade_first(old))
         counted = {each: self._ensemble.counted(each) for each in wanted.ids("voter")}
         new = new_voters(now, wanted)
         is_level = all(counted[each] >= self._target_index for each in new)
@@ -361,7 +373,8 @@ class ReconfigDriver:
             self._caught, self._deadline_ms = caught, now_ms + limits.CATCH_UP_MS_MAX
         if now_ms < self._deadline_ms or not self._ensemble.is_free:
             return False
-        return self._give_up(now, [each for each in new if counted[each] < self._target_index])
+        missing = ", ".join(str(each) for each in new if counted[each] < self._target_index)
+        return self._give_up(now, f"nodes {missing or 'enough'} did not get level")
 
     def _leave_catching(self, now: Members, wanted: Members) -> bool:
         if wanted.ids("voter") == now.ids("voter"):
@@ -371,14 +384,14 @@ class ReconfigDriver:
         self.phase = Phase.JOINING
         return True
 
-    def _give_up(self, now: Members, missing: Sequence[int]) -> bool:
+    def _give_up(self, now: Members, why: str) -> bool:
         assert self._asker is not None, "what is given up was asked for"
         answer = _answer(self._asker, ErrorCode.NEW_CONFIG_NO_QUORUM)
         if now.is_settled:
             self._ensemble.propose(answer)
         elif not self._ensemble.propose_members(now.settled(), [answer]):
             return False
-        logger.warning("the members stay as they are: nodes %s did not get level", ", ".join(map(str, missing)) or "enough")
+        logger.warning("the members stay as they are: %s", why)
         self.phase = Phase.CLEARING
         return True
 
@@ -410,6 +423,10 @@ class ReconfigDriver:
 
 def _is_majority(count: int, members: Members) -> bool:
     return count > len(members.ids("voter")) // 2
+
+
+def _upgrade_first(node_ids: Sequence[int]) -> str:
+    return f"node {', '.join(map(str, node_ids))} is of a former version, and the upgrade is ended: give it this version first"
 
 
 def _asker(entry: Entry) -> Asker:
