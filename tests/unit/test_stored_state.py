@@ -4,6 +4,7 @@ is damaged is told.
 Method: directories on a real disk.  A node that runs is one whose lock is held; what it writes meanwhile, a thread writes."""
 
 import io
+import os
 import re
 import struct
 import threading
@@ -158,3 +159,22 @@ def test_a_backup_that_finds_no_room_names_its_file_and_leaves_the_one_before(tm
     with pytest.raises(OSError, match=f"No space left on device: '{file}'"), replacing(file), open("/dev/full", "wb", 0) as full:
         write_state(read_state(str(path)), full)
     assert file.read_text() == "yesterday's"
+
+
+def test_a_signal_just_as_the_file_of_a_backup_is_made_leaves_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    opened = os.open
+
+    def open_and_end(*arguments: object) -> int:
+        os.close(opened(*arguments))
+        raise SystemExit
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "open", open_and_end)
+        with pytest.raises(SystemExit), replacing(tmp_path / "today"):
+            pytest.fail("there is a file to write")
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_backup_into_a_directory_that_is_not_there_names_its_own_file(tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError, match=f"'{tmp_path}/gone/today'"), replacing(tmp_path / "gone" / "today"):
+        pytest.fail("there is a file to write")

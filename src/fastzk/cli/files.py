@@ -2,7 +2,6 @@
 
 import errno
 import os
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -19,18 +18,20 @@ def replacing(path: Path) -> Iterator[IO[str]]:
             yield file
         return
     path = Path(os.path.realpath(path))  # a link stays one
+    new = path.with_name(f".{path.name}.{os.urandom(4).hex()}")  # known before it is made: a signal may come right then
     try:
-        descriptor, name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-    except OSError as error:
-        raise OSError(error.errno, error.strerror, str(path)) from error
-    new = Path(name)
-    try:
-        with open(descriptor, "w", encoding="utf-8") as file:
+        with open(new, "x", encoding="utf-8", opener=_for_owner) as file:
             yield file
         new.replace(path)
     except OSError as error:
-        if error.filename is None and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+        is_full = error.filename is None and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+        if is_full or error.filename == str(new):
             raise OSError(error.errno, error.strerror, str(path)) from error
         raise
     finally:
-        new.unlink(missing_ok=True)
+        if os.path.lexists(new):
+            new.unlink()
+
+
+def _for_owner(name: str, flags: int) -> int:
+    return os.open(name, flags, 0o600)
