@@ -4,6 +4,8 @@ Method: two real nodes; what `fastzk config` prints, saved by editors and shorte
 
 import codecs
 import shutil
+import socket
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,7 +14,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.errors import BadVersionError, ReconfigInProcessError
-from fastzk.testing.ensemble import SERVE_S_MAX, free_ports, wait_for
+from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, free_ports, wait_for
 from support.command import PROGRAM, environment, fastzk
 from support.growing import SUPER, GrowingEnsemble
 
@@ -126,3 +128,20 @@ def test_a_node_that_lost_its_disk_comes_back_with_the_peers_of_its_first_day(di
         said = "it has no data, and is called by node 3, 4, which --peers does not name"
         wait_for(lambda: said in fastzk(tmp_path, "status", first.zk_host, code=1).stdout, SERVE_S_MAX, "it to say so")
         assert "node 3 has data, and --peers does not name it" in first.log_tail()
+
+
+def test_status_warns_that_nobody_names_the_members_only_if_that_is_so_in_the_end(disk: Path, tmp_path: Path) -> None:
+    ensemble = Ensemble(1, disk)
+    words = ["-s", ensemble.native_hosts, "--timeout", "1", "status"]
+    assert "no server tells who the members are" in fastzk(tmp_path, *words, code=1).stderr
+    pipe = subprocess.PIPE
+    with socket.create_server(ensemble.node(1).native) as closed:
+        waiting = subprocess.Popen([PROGRAM, *words, "--wait", "40"], stdout=pipe, stderr=pipe, env=environment(tmp_path))
+        closed.settimeout(SERVE_S_MAX)
+        word = b""
+        while word != b"srvr":  # by which it asks those that were named
+            with closed.accept()[0] as caller:
+                word = caller.recv(4)
+    with ensemble, waiting:
+        assert waiting.communicate(timeout=50)[1] == b""
+        assert waiting.returncode == 0

@@ -84,7 +84,8 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
 @pass_connection
 def top(connection: Connection, addresses: tuple[str, ...]) -> None:
     """As `status`, each second anew until Ctrl-C."""
-    asked = _asked(connection, addresses)
+    asked, are_all = _asked(connection, addresses)
+    _tell_unless(are_all)
     try:
         while True:
             nodes = _look(connection, asked)
@@ -142,22 +143,22 @@ def _rivals(nodes: Sequence[Node]) -> list[str]:
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
     """How they are once all serve, or so much later."""
-    ends, is_told, was_alone = time.monotonic() + wait_s, False, False
+    ends, was_alone = time.monotonic() + wait_s, False
     while True:
         is_last = time.monotonic() >= ends
         try:
-            asked = _asked(connection, addresses, is_told=is_told)
+            asked, are_all = _asked(connection, addresses)
             nodes = _look(connection, asked)
             if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
                 nodes += unknown_voters(_ports(connection), is_tls=connection.place.is_tls)
             # Members that have just begun do not say yet that there are others.
             if is_last or (_serve(nodes) and (asked or was_alone)):
+                _tell_unless(are_all)
                 return nodes
             was_alone = not asked
         except (_NotToldYet, ClientTimeoutError, ConnectionLoss):  # the server in use may be the one that is restarted
             if is_last:
                 raise
-        is_told = True
         time.sleep(max(0.0, min(EVERY_S, ends - time.monotonic())))
 
 
@@ -165,19 +166,22 @@ def _look(connection: Connection, asked: Sequence[Address]) -> list[Node]:
     return _ask(connection, asked) if asked else [_alone(connection)]
 
 
-def _asked(connection: Connection, named: Sequence[str], *, is_told: bool = False) -> Sequence[Address]:
-    """Those to ask; none when the one in use stands alone and does not say where.  is_told: that no server names them, if so."""
+def _asked(connection: Connection, named: Sequence[str]) -> tuple[Sequence[Address], bool]:
+    """Those to ask; none when the one in use stands alone and does not say where.  And False if no server would name them."""
     if named:
-        return parse_hosts(named, TLS_PORT if connection.place.is_tls else ZOOKEEPER_PORT, ZOOKEEPER_SCHEMES)[0]
+        return parse_hosts(named, TLS_PORT if connection.place.is_tls else ZOOKEEPER_PORT, ZOOKEEPER_SCHEMES)[0], True
     place = connection.place
     if place.is_zookeeper and not any(node.role in SERVING for node in _ask(connection, place.hosts()[0])):
-        return place.hosts()[0]
+        return place.hosts()[0], True
     try:
-        return _members(connection)
+        return _members(connection), True
     except (ClientTimeoutError, ConnectionLoss):
-        if not is_told:
-            click.echo("fastzk: no server tells who the members are, so only those that were named are asked", err=True)
-        return place.hosts()[0]
+        return place.hosts()[0], False
+
+
+def _tell_unless(are_all: bool) -> None:
+    if not are_all:
+        click.echo("fastzk: no server tells who the members are, so only those that were named are asked", err=True)
 
 
 def _members(connection: Connection) -> Sequence[Address]:
