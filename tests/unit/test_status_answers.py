@@ -62,3 +62,14 @@ def test_who_neither_serves_nor_says_why_after_an_upgrade_may_be_too_old(envi: s
     with answering(idle) as old, answering(leading) as new:
         said = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False).stdout
     assert (f"No reason is given by {old}: is it of a former version?" in said) == is_suspect
+
+
+@pytest.mark.parametrize("is_ended", [0, 1])
+def test_a_former_version_that_serves_is_well_only_while_the_upgrade_is_open(is_ended: int) -> None:
+    srvr = SRVR.replace("3.9.5", "3.9.5-fastzk-0.1.0")
+    following = {"srvr": srvr.format(mode="follower"), "mntr": "zk_znode_count\t7\n"}
+    leading = {"srvr": srvr.format(mode="leader"), "mntr": f"zk_upgrade_open\t{1 - is_ended}\nzk_upgrade_ended\t{is_ended}\n"}
+    with answering(following) as old, answering(leading) as new:
+        ended = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False)
+    assert ended.return_value == is_ended
+    assert (f"a former version runs at {old}" in ended.stdout) == is_ended

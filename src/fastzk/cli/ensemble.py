@@ -312,11 +312,11 @@ def _who_is_missing(client: Client, wanted: str | None) -> str:
     there = _ids(client)
     new = [each for each in (wanted or "").split(",") if (member := _MEMBER.fullmatch(each)) and member["id"] not in there]
     if not new:
-        return "too few of the voters that there would be answer; `fastzk status` has who does"
+        return "too few of the voters that there would be answer, or one is of a former version: `fastzk status` has which"
     return (
-        f"{' and '.join(new)} did not come, or did not get all data.  Does it run, in the members' version, with some of them in "
-        "its --peers and no other ensemble's data?  Do they reach each other at these addresses, and believe each other's "
-        "certificates?  Its log says more, and the leader's"
+        f"{' and '.join(new)} is of a former version, did not come, or did not get all data; the leader's log says which.  Does "
+        "it run, with some of the members in its --peers and no other ensemble's data?  Do they reach each other at these "
+        "addresses, and believe each other's certificates?"
     )
 
 

@@ -69,12 +69,15 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
     Gives 1 when one does not serve or only reads, has a full or stalled disk, or is rejoining: it has lost data, and does
-    not count for a majority yet.  And when two lead, or certificates are refused: by other nodes, or as new files."""
-    nodes = _waited(connection, addresses, wait_s)
+    not count for a majority yet.  And when two lead, one has missed the end of an upgrade, or certificates are refused: by other
+    nodes, or as new files."""
+    nodes, are_all = _waited(connection, addresses, wait_s)
+    _tell_unless(are_all)
     _tell(connection, nodes)
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
+    if is_whole and are_all and not addresses:
         _tell_unasked(connection)
     return 0 if is_whole else 1
 
@@ -105,9 +108,9 @@ class _NotToldYet(click.ClickException):
 
 
 def _tell_unasked(connection: Connection) -> None:
-    """Of observers; voters have a row."""
+    """Of those that have no row: observers, and by ZooKeeper's protocol voters, too."""
     ports = _ports(connection)
-    if len(ports) > 1 and (unasked := [str(member.node_id) for member, port in ports.items() if port is None]):
+    if any(ports.values()) and (unasked := [str(member.node_id) for member, port in ports.items() if port is None]):
         why = "name no such port for clients, as before their first start"
         click.echo(f"fastzk: not all were asked, since some {why}: node {', '.join(unasked)}", err=True)
 
@@ -132,7 +135,14 @@ def _serve(nodes: Sequence[Node]) -> bool:
     """Whether all take writes, and count, in one ensemble."""
     troubled = any(node.is_rejoining or node.is_disk_full or node.is_disk_stalled for node in nodes)
     troubled |= any(node.is_tls_refused or node.has_unused_files for node in nodes)
-    return not (troubled or _rivals(nodes)) and all(node.role in SERVING and node.role != READ_ONLY for node in nodes)
+    troubled |= bool(_rivals(nodes) or _left_behind(nodes))
+    return not troubled and all(node.role in SERVING and node.role != READ_ONLY for node in nodes)
+
+
+def _left_behind(nodes: Sequence[Node]) -> list[str]:
+    """Those of a former version, where the upgrade is ended: they serve old data for some seconds, and then stop."""
+    is_ended = any(node.upgrade == ENDED for node in nodes)
+    return [node.node for node in nodes if is_ended and node.upgrade == FORMER]
 
 
 def _rivals(nodes: Sequence[Node]) -> list[str]:
@@ -141,8 +151,8 @@ def _rivals(nodes: Sequence[Node]) -> list[str]:
     return list(leaders.values()) if len(leaders) > 1 else []
 
 
-def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> list[Node]:
-    """How they are once all serve, or so much later."""
+def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> tuple[list[Node], bool]:
+    """How they are once all serve, or so much later; and what _asked() says of them."""
     ends, was_alone = time.monotonic() + wait_s, False
     while True:
         is_last = time.monotonic() >= ends
@@ -153,8 +163,7 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
                 nodes += unknown_voters(_ports(connection), is_tls=connection.place.is_tls)
             # Members that have just begun do not say yet that there are others.
             if is_last or (_serve(nodes) and (asked or was_alone)):
-                _tell_unless(are_all)
-                return nodes
+                return nodes, are_all
             was_alone = not asked
         except (_NotToldYet, ClientTimeoutError, ConnectionLoss):  # the server in use may be the one that is restarted
             if is_last:
@@ -349,6 +358,8 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
     silent = [node.node for node in nodes if node.fault.endswith(f"{_NOT_SERVING} requests")]
     if silent and any(node.upgrade == ENDED for node in nodes):
         click.echo(f"\nNo reason is given by {', '.join(silent)}: is it of a former version?  Then it must be upgraded.")
+    if left := ", ".join(_left_behind(nodes)):
+        click.echo(f"\nThe upgrade is ended, and a former version runs at {left}: it gets no more writes until it is upgraded.")
     if _is_upgrade_open(nodes):
         click.echo("\nAn upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
         if former := [node.node for node in nodes if node.upgrade == FORMER]:
