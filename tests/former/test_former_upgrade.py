@@ -17,6 +17,7 @@ from fastzk._core.apply.blocks import entries
 from fastzk.defs import OpCode
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
+from fastzk.state.members import Members
 from fastzk.storage.data_directory import RULES_NAME, DataDirectory
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from former import SESSION_S, SNAPSHOT_ENTRIES, USER, fill
@@ -41,6 +42,12 @@ def make_former(node: Node) -> None:
 def logged(node: Node) -> set[int]:
     """The kinds of entries in the log of a node that has ended."""
     return {entry.op for block in read_log(node.data_dir) for entry in entries(block)}
+
+
+def ends_by_naming(node: Node) -> bool:
+    """Whether the rules stand behind names of directories in their block: those a former version cannot read."""
+    ((first, *_),) = [each for each in map(entries, read_log(node.data_dir)) if OpCode.RULES in {entry.op for entry in each}]
+    return first.op == OpCode.MEMBERS and bool(Members.decode(first.body).directories)
 
 
 def formats(node: Node) -> tuple[int, set[int]]:
@@ -75,6 +82,8 @@ def test_a_new_ensemble_is_not_said_to_be_in_an_upgrade(tmp_path: Path, disk: Pa
         assert "leader" in told
         assert IS_OPEN not in told
         wait_for(lambda: upgrades_of(tmp_path, nodes) == ["ended"] * 3, 30, "all to know")
+        assert nodes.node(1).stop() == 0
+        assert ends_by_naming(nodes.node(1))
 
 
 @pytest.mark.process
@@ -132,6 +141,7 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
         client.set("/open", b"by new rules")
         assert nodes.nodes[0].stop() == 0
         assert OpCode.RULES in logged(nodes.nodes[0]) - known
+        assert ends_by_naming(nodes.nodes[0])
         nodes.restart(nodes.nodes[0])
 
         def have_stamps() -> bool:

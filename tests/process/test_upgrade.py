@@ -15,11 +15,12 @@ import pytest
 
 from fastzk import Client
 from fastzk.node.engine.agreed_settings import ASK_MS
+from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE
 from fastzk.testing.ensemble import Ensemble, Node, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
 from support.command import fastzk
 from support.day import TLS, VENV, Day, Writer
-from support.growing import SUPER, GrowingEnsemble
+from support.growing import SUPER, SUPER_DIGEST, GrowingEnsemble
 from support.machines import Machines, own_network
 from support.runbook import ADMIN
 
@@ -202,7 +203,7 @@ def test_a_former_version_does_not_join_a_single_member_whose_upgrade_is_ended(f
         wait_for(lambda: "knocks" in first.log_path.read_text(), 20, "it to be heard")
         add = ["-s", first.native_host, "reconfig", "-add", ensemble.spec(old, role)]
         fastzk(disk, *add, code=1, FASTZK_AUTH=f"digest:{SUPER}")
-        assert f"node {old.number} is of a former version" in first.log_path.read_text()
+        assert f"must be replaced by this one at node {old.number}" in first.log_path.read_text()
         assert not old.mode()
         fastzk(disk, "-s", first.native_host, "create", "/alone")
 
@@ -214,6 +215,61 @@ def test_an_observer_of_a_former_version_that_is_started_after_it_was_added_stop
         old.start()
         wait_for(lambda: "dropped a message" in old.log_path.read_text(), 20, "it to refuse the log")
         wait_for(lambda: not old.mode(), 20, "it to stop serving")
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_a_former_version_does_not_serve_after_all_were_killed_just_as_the_upgrade_ended(
+    former: Path, disk: Path, size: int
+) -> None:
+    """No directory says yet that it is of a newer format.  It would take writes that this version refuses when it is back."""
+    ensemble = Ensemble(size, disk)
+    for node in ensemble.nodes:
+        node.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+        node.environment[SUPER_DIGEST_VARIABLE] = SUPER_DIGEST
+    with ensemble:
+        olds = [list(node.command) for node in ensemble.nodes]
+        for node in ensemble.nodes:
+            node.stop()
+            node.command = [*node_command(), *node.command[1:]]
+            ensemble.restart(node)
+        ensemble.wait_all_serving()
+        news = [node.command for node in ensemble.nodes]
+        identities = [(node.data_dir / "identity").read_bytes() for node in ensemble.nodes]
+        fastzk(disk, "-s", ensemble.native_hosts, "finalize", FASTZK_AUTH=f"digest:{SUPER}")
+        fastzk(disk, "-s", ensemble.native_hosts, "create", "/kept", "kept")
+        ensemble.digest()
+        for node, identity, command in zip(ensemble.nodes, identities, olds, strict=True):
+            node.kill9()
+            (node.data_dir / "identity").write_bytes(identity)
+            ended = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+            assert "members have a line 'directory" in ended.stderr
+        for node, command in zip(ensemble.nodes, news, strict=True):
+            node.command = command
+            node.start()
+        ensemble.wait_all_serving()
+        assert fastzk(disk, "-s", ensemble.native_hosts, "get", "/kept").stdout == "kept"
+
+
+def test_a_former_version_with_an_empty_directory_is_given_no_snapshot(former: Path, disk: Path) -> None:
+    """It would take it for damaged, and fetch it again as fast as it can."""
+    options = ["--snapshot-log-mib", "1"]
+    with Ensemble(3, disk, options) as ensemble, Client(ensemble.native_hosts) as client:
+        wait_for(lambda: "hold from now on" in ensemble.leader().log_path.read_text(), 20, "the newest rules")
+        leader, old = ensemble.leader(), ensemble.followers()[0]
+        old.kill9()
+        shutil.rmtree(old.data_dir)
+        client.create("/long")
+
+        def is_log_cut() -> bool:
+            client.set("/long", bytes(200_000))
+            return not any(path.name.endswith("0" * 15 + "1") for path in (leader.data_dir / "log").glob("log.*"))
+
+        wait_for(is_log_cut, 60, "the log's beginning to go")
+        old.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+        old.start()
+        wait_for(lambda: "does not get what is committed" in old.log_path.read_text(), 30, "it to have tried for some seconds")
+        assert "it came damaged" not in old.log_path.read_text()
+        assert "a former version must be replaced" in leader.log_path.read_text()
 
 
 def test_a_former_version_leaves_a_log_alone_whose_files_are_written_over(former: Path, disk: Path) -> None:

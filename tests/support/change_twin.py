@@ -46,7 +46,7 @@ class ChangeTwin:
     is_busy: bool = False
     pending: list[bytes] = field(default_factory=list)
     # Members of an older version, and whether the newest rules hold.
-    lacking: list[int] = field(default_factory=list)
+    unsure: list[int] = field(default_factory=list)
     heard_since_ms: int = -1
     is_final: bool = False
     # Nodes that are heard, and do not know the rules that hold.
@@ -94,10 +94,13 @@ class ChangeTwin:
         self.members = members
         return True
 
-    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
+    def lacking(self, now_ms: int, since_ms: int) -> list[int]:
         self.heard_since_ms = since_ms
-        self.is_final = self.is_final or not self.lacking
-        return self.lacking
+        return self.unsure
+
+    def finalize(self) -> bool:
+        self.is_final |= not self.is_busy
+        return self.is_final
 
     def propose(self, entry: bytes) -> None:
         self.pending.append(entry)

@@ -1,17 +1,14 @@
-"""Goal: the log names the directories that speak for members as soon as all can read it, and never takes one back by accident;
+"""Goal: the log names the directories that speak for members, and never takes one back by accident;
 what a node once had is remembered for it.
 
 Method: one node's knowledge, fed with what others would say."""
 
-import pytest
-
 from fastzk.config import Address
 from fastzk.state.founding import SoundState
-from fastzk.state.known_directories import ABILITIES, CONFIRMED, LACKS, UNHEARD, KnownDirectories
-from fastzk.state.members import Member, Members, Role
+from fastzk.state.known_directories import CONFIRMED, LACKS, UNHEARD, KnownDirectories
+from fastzk.state.members import Members
 
 MEMBERS = Members.from_peers({node_id: Address("h", node_id) for node_id in (1, 2, 3)})
-ABLE = {ABILITIES: 1}
 SOUND, REJOINING, NEW = SoundState.SOUND, SoundState.REJOINING, SoundState.NEW
 
 
@@ -19,31 +16,20 @@ def one(founding: dict[int, int] | None = None) -> KnownDirectories:
     return KnownDirectories(1, 11, founding or {})
 
 
-def test_nobody_is_named_before_every_member_can_read_it() -> None:
-    known = one()
-    known.on_message(2, 22, SOUND, ABLE)
-    known.on_message(3, 33, SOUND, {})
-    assert known.named(MEMBERS, MEMBERS) == MEMBERS, "node 3 is of an earlier version, and would refuse the log"
-    assert known.rejoining(MEMBERS, 3, 33) is None
-    known.on_message(3, 33, SOUND, ABLE)
-    assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22, 3: 33}
-
-
-@pytest.mark.parametrize("role", ["learner", "observer"])
-def test_one_that_was_alone_is_named_for_who_joins_whether_that_can_read_it_or_not(role: Role) -> None:
-    """So one that cannot is kept out: it would go by other rules."""
+def test_a_node_names_itself_at_once_and_the_others_as_it_hears_them() -> None:
+    """One name is enough to keep out a version that would go by other rules."""
     known, alone = one(), Members(MEMBERS.members[:1])
-    assert known.named(alone, alone) == alone
-    known.on_message(2, 22, NEW, {})
-    joining = Members((*alone.members, Member(2, role, Address("h", 2))))
-    assert known.named(joining, alone).directories == {1: 11}
+    assert known.named(alone, alone).directories == known.named(MEMBERS, MEMBERS).directories == {1: 11}
+    known.on_message(3, 33, SOUND, {})
+    assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 3: 33}
+    assert known.rejoining(MEMBERS, 4, 44) is None, "it is no member"
 
 
 def test_who_may_have_lost_something_is_named_by_rejoining_alone() -> None:
     known = one(founding={1: 11, 2: 22, 3: 33})
     known.on_message(2, 22, NEW, {})
-    known.on_message(2, 22, SOUND, ABLE)
-    known.on_message(3, 34, REJOINING, ABLE)
+    known.on_message(2, 22, SOUND, {})
+    known.on_message(3, 34, REJOINING, {})
     named = known.named(MEMBERS, MEMBERS)
     assert named.directories == {1: 11, 2: 22}
     let_in = known.rejoining(named, 3, 34)
@@ -55,18 +41,18 @@ def test_who_asks_to_rejoin_is_named_whoever_was_heard_last() -> None:
     known = one()
     in_force = MEMBERS.with_directories({1: 11, 2: 22, 3: 33})
     assert known.rejoining(in_force, 3, 34) == in_force.with_directories({3: 34})
-    known.on_message(3, 33, SOUND, ABLE)
+    known.on_message(3, 33, SOUND, {})
     assert known.rejoining(in_force, 3, 34) == in_force.with_directories({3: 34})
 
 
 def test_whoever_was_heard_before_another_rejoined_is_not_named() -> None:
     """The log let the other one in before it could name it: this node has not heard that one yet, and the old one is gone."""
     known = one(founding={1: 11, 2: 22, 3: 33})
-    known.on_message(2, 22, SOUND, ABLE)
-    known.on_message(3, 33, SOUND, ABLE)
+    known.on_message(2, 22, SOUND, {})
+    known.on_message(3, 33, SOUND, {})
     known.rejoined(3)
     assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22}
-    known.on_message(3, 34, SOUND, ABLE)
+    known.on_message(3, 34, SOUND, {})
     assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 2: 22, 3: 34}
 
 
@@ -79,30 +65,25 @@ def test_a_name_in_the_log_stays_whoever_is_heard_and_whatever_else_changes() ->
     assert known.named(older, in_force) == in_force, "what was prepared before the directory was replaced does not bring it back"
 
 
-def test_a_member_that_stands_alone_needs_no_name() -> None:
-    alone = Members.from_peers({1: Address("h", 1)})
-    assert one().named(alone, alone) == alone
-
-
 def test_what_a_directory_had_is_remembered_and_forgotten_with_it() -> None:
     known = one()
-    known.on_message(2, 22, SOUND, {**ABLE, CONFIRMED: 50})
-    known.on_message(2, 22, SOUND, {**ABLE, CONFIRMED: 10})
+    known.on_message(2, 22, SOUND, {CONFIRMED: 50})
+    known.on_message(2, 22, SOUND, {CONFIRMED: 10})
     assert known.confirmed == {2: 50}
-    known.on_message(2, 23, REJOINING, {**ABLE, CONFIRMED: 20})
+    known.on_message(2, 23, REJOINING, {CONFIRMED: 20})
     assert known.confirmed == {2: 20}
-    assert known.facts(60, {3: 40}, {2: 900}) == {ABILITIES: 1, CONFIRMED: 60, LACKS + 3: 40, UNHEARD + 2: 900}
+    assert known.facts(60, {3: 40}, {2: 900}) == {CONFIRMED: 60, LACKS + 3: 40, UNHEARD + 2: 900}
 
 
 def test_who_was_heard_before_the_history_was_known_is_named_by_nobody() -> None:
     """It may be of another ensemble, at an address that was one of ours once."""
     known = one()
-    known.on_message(2, 99, SOUND, {**ABLE, CONFIRMED: 50})
-    known.on_message(3, 33, SOUND, ABLE)
+    known.on_message(2, 99, SOUND, {CONFIRMED: 50})
+    known.on_message(3, 33, SOUND, {})
     known.forget()
     assert known.confirmed == {}
-    known.on_message(3, 33, SOUND, ABLE)
-    assert known.named(MEMBERS, MEMBERS) == MEMBERS
+    known.on_message(3, 33, SOUND, {})
+    assert known.named(MEMBERS, MEMBERS).directories == {1: 11, 3: 33}
 
 
 def test_members_with_directories_are_read_as_they_were_written() -> None:

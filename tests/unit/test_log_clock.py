@@ -4,7 +4,7 @@ Method: LogClock with times given by hand.  Common with links that keep what is 
 
 import pytest
 
-from fastzk._core.apply.blocks import entries, first_op, seal
+from fastzk._core.apply.blocks import entries, first_op, make_entry, seal
 from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import format_tree
@@ -136,13 +136,12 @@ def test_rules_hold_once_every_member_knows_them() -> None:
     assert links.said == [(0, Clock())]
     common.on_message(2, Clock(WALL, RULES, RULES), NOW, WALL)
     common.on_message(3, Clock(WALL, RULES - 1, RULES), NOW, WALL)
-    assert common.tick(NOW + ASK_MS, WALL + ASK_MS, membership) == [], "an observer judges entries, too"
+    assert common.tick(NOW + ASK_MS, WALL + ASK_MS, membership) == []
+    assert not common.are_rules_due(NOW + ASK_MS, membership), "an observer judges entries, too"
     common.on_message(3, Clock(WALL, RULES, RULES), NOW, WALL)
-    ((count, made),) = common.tick(NOW + ASK_MS, WALL + ASK_MS, membership)
-    assert common.tick(NOW + ASK_MS + 1, WALL + ASK_MS + 1, membership) == [], "it is under way"
-    block = seal([made], count, 1, 1 << 32, WALL, 0)
-    assert [entry.op for entry in entries(block)] == [OpCode.RULES]
-    machine.apply(block)
+    assert common.are_rules_due(NOW + ASK_MS, membership)
+    machine.apply(seal([make_entry(OpCode.RULES, RULES.to_bytes(4, "little"))], 1, 1, 1 << 32, WALL, 0))
+    assert not common.are_rules_due(NOW + ASK_MS, membership)
     assert machine.rules == RULES
     links.said.clear()
     assert common.tick(NOW + 9 * ASK_MS, WALL + 9 * ASK_MS, membership) == []
@@ -155,8 +154,7 @@ def test_a_node_that_is_alone_asks_nobody() -> None:
     format_tree(arena)
     settings = AgreedSettings(1, Machine(arena, 1), 0, Links())
     settings.clock.follow(WALL, NOW)
-    ((count, made),) = settings.tick(NOW, WALL, Membership(ALONE))
-    assert [entry.op for entry in entries(seal([made], count, 1, 1 << 32, WALL, 0))] == [OpCode.RULES]
+    assert settings.are_rules_due(NOW, Membership(ALONE))
 
 
 def test_where_data_is_older_than_the_rules_the_operator_decides() -> None:
@@ -171,7 +169,7 @@ def test_where_data_is_older_than_the_rules_the_operator_decides() -> None:
     settings.on_message(3, Clock(WALL, RULES, RULES), NOW, WALL)
     assert settings.lacking(membership, NOW + 1, NOW) == []
     assert links.said == [(0, Clock())], "they are asked at once, and once"
-    assert settings.tick(NOW + ASK_MS, WALL + ASK_MS, membership) == [], "node 2 may go back to the version that made its data"
+    assert not settings.are_rules_due(NOW + ASK_MS, membership), "node 2 may go back to the version that made its data"
     assert settings.lacking(membership, NOW + ASK_MS, NOW + 1) == [2, 3], "by now they may have gone back"
 
 

@@ -211,7 +211,7 @@ def test_one_that_comes_nearer_gets_its_time() -> None:
 
 def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     story = Story(is_enabled=False)
-    story.twin.lacking = [3]
+    story.twin.unsure = [3]
     story.step()
     story.step(10 * limits.TRANSFER_MS_MAX)
     story.ask(body([FINALIZE]))
@@ -222,12 +222,17 @@ def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     story.step(1)
     story.commit()
     assert (story.twin.answers, story.twin.is_final) == ([(7, ErrorCode.NEW_CONFIG_NO_QUORUM)], False)
-    story.twin.lacking = []
+    story.twin.unsure = []
     story.twin.verdicts[8] = ErrorCode.NO_AUTH
     story.ask(body([FINALIZE]), session_id=8)
     story.commit()
     assert (story.twin.answers[-1], story.twin.is_final) == ((8, ErrorCode.NO_AUTH), False)
+    story.twin.is_busy = True
     story.ask(body([FINALIZE]), session_id=9)
+    story.commit()
+    assert len(story.twin.answers) == 2, "it is not answered before it is done"
+    story.twin.is_busy = False
+    story.step()
     story.commit()
     assert (story.twin.answers[-1], story.twin.is_final) == ((9, ErrorCode.OK), True)
     assert story.twin.heard_since_ms >= asked_ms + limits.TRANSFER_MS_MAX, "each request needs answers of its own"

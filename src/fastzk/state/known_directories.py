@@ -5,12 +5,8 @@ whose directory was put back from an older copy learns that it once had more: th
 
 Rule: what is remembered of a node belongs to one directory, and is forgotten with it.
 Rule: what one node says of itself no other passes on, so that no error outlives who made it.
-Rule: nobody is told of directories in the log before each member is known to understand it: an earlier version would refuse the
-block, and with it the log.  Once one is named, all must; and so must whoever joins.  That keeps out the versions that know no
-rules, and would judge writes otherwise than the members.
 
-    facts   0        what the sender understands: 1 = members with directories
-            256      the last entry that the sender has on its disk, and knows to be committed
+    facts   256      the last entry that the sender has on its disk, and knows to be committed
             256 + n  the leader's: an entry that node n has had, and had not when it came back
             512 + n  the leader's: for so many milliseconds it has not heard node n, which may hear it
             1024     of a new one: the last entry of the backup that it begins with (state/founding.py)
@@ -24,8 +20,6 @@ from dataclasses import dataclass
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
 
-ABILITIES = 0
-READS_DIRECTORIES = 1
 CONFIRMED = LACKS = 256
 UNHEARD = 512
 BASE = 1024
@@ -37,7 +31,6 @@ class _Other:
 
     uid: int
     state: SoundState
-    reads_directories: bool
 
 
 class KnownDirectories:
@@ -56,11 +49,9 @@ class KnownDirectories:
         """Another node says what it is."""
         known = self._others.get(sender)
         if known is None or known.uid != uid:
-            known = self._others[sender] = _Other(uid, state, reads_directories=False)
+            known = self._others[sender] = _Other(uid, state)
             self.confirmed[sender] = 0
         known.state = state
-        # A new node says only whom it has seen.
-        known.reads_directories |= facts.get(ABILITIES, 0) >= READS_DIRECTORIES
         self.confirmed[sender] = max(self.confirmed[sender], facts.get(CONFIRMED, 0))
 
     def rejoined(self, node_id: int) -> None:
@@ -83,15 +74,13 @@ class KnownDirectories:
         not heard."""
         told = {LACKS + node_id: index for node_id, index in lacking.items()}
         told |= {UNHEARD + node_id: silent_ms for node_id, silent_ms in unheard.items()}
-        return {ABILITIES: READS_DIRECTORIES, CONFIRMED: confirmed_index, **told}
+        return {CONFIRMED: confirmed_index, **told}
 
     def named(self, members: Members, in_force: Members) -> Members:
-        """The members with the directories that speak for them, as far as they are known and may be told.
+        """The members with the directories that speak for them, as far as they are known; this node's always is.
 
         Who has one keeps it: another takes its place only by rejoining()."""
         names = in_force.directories
-        if not names and not self._may_be_named(members, in_force):
-            return members
         for each in members.members:
             known = self._others.get(each.node_id)
             if each.node_id == self._node_id:
@@ -101,11 +90,11 @@ class KnownDirectories:
         return members if names == members.directories else members.with_directories(names)
 
     def rejoining(self, members: Members, node_id: int, directory: int) -> Members | None:
-        """The members once the directory that asks to rejoin speaks for its number; None where directories are not named.
+        """The members once the directory that asks to rejoin speaks for its number; None where that is no member's.
 
         It need not be the one that has said last what it is: its asking may be the first that is heard of it."""
         named = self.named(members, members)
-        if not named.directories or named.get(node_id) is None:
+        if named.get(node_id) is None:
             return None
         return named.with_directories({node_id: directory})
 
@@ -113,9 +102,3 @@ class KnownDirectories:
         """Whether a directory does for its number, where the log names none: one that founds the ensemble need not know it yet."""
         is_founder = known.state is SoundState.NEW and self.founding.get(node_id) == known.uid
         return known.state is SoundState.SOUND or is_founder
-
-    def _may_be_named(self, members: Members, in_force: Members) -> bool:
-        """Whether there are others, and all can read it but those that only want to join."""
-        staying = {each.node_id for each in members.members} - {self._node_id}
-        others = [self._others.get(each.node_id) for each in in_force.members if each.node_id in staying and each.role != "learner"]
-        return bool(staying) and all(other is not None and other.reads_directories for other in others)

@@ -4,7 +4,7 @@
             has the new time
     rules   a version that judges entries otherwise than the one before does so from an OpCode.RULES on (_core/memory/layout.h).
             So nodes of two versions agree, and an old log replays as it did.  No older version can go on behind it: so it is
-            proposed when the operator says so (finalize()) and every member has said since then that it knows these rules.  Where
+            due when the operator says so (lacking()) and every member has said since then that it knows these rules.  Where
             no member's data is older than they are there is no way back to be kept open, and nobody is asked
 
 For both the leader asks the others (wire/clock_messages.py) once in ASK_MS, and only while something is to be settled.
@@ -69,22 +69,24 @@ class AgreedSettings:
 
     def tick(self, now_ms: int, wall_ms: int, membership: Membership) -> list[tuple[int, bytes]]:
         """This node leads, and has applied all that was before."""
-        are_settled = self._machine.rules >= RULES
-        is_doubtful = not are_settled or self.clock.is_doubtful(now_ms, wall_ms)
+        is_doubtful = self._machine.rules < RULES or self.clock.is_doubtful(now_ms, wall_ms)
         if is_doubtful and now_ms - self._asked_ms >= ASK_MS:
             self._ask(membership, now_ms)
         if now_ms - self._proposed_ms < ASK_MS:
             return []  # what was proposed may be under way
-        if not are_settled and not self._lacking(membership, now_ms - HEARD_MS):
-            others = [self._heard[each][0].first_rules for each in membership.ids if each != self._node_id]
-            if min([self._first_rules, *others]) >= RULES:
-                self._proposed_ms = now_ms
-                return [(1, self.finalize())]
-            if not self._has_told:
-                logger.info("all members are of this version; `fastzk finalize` has its rules hold, and ends the way back")
-                self._has_told = True
         # Versions that know no rules take a change for older than its clock when that has fallen.
         return self._set_clock(now_ms, wall_ms, membership, may_fall=self._machine.rules > 0)
+
+    def are_rules_due(self, now_ms: int, membership: Membership) -> bool:
+        """Whether the newest are to hold unasked."""
+        if self._machine.rules >= RULES or self._lacking(membership, now_ms - HEARD_MS):
+            return False
+        others = [self._heard[each][0].first_rules for each in membership.ids if each != self._node_id]
+        is_due = min([self._first_rules, *others]) >= RULES
+        if not (is_due or self._has_told):
+            logger.info("all members are of this version; `fastzk finalize` has its rules hold, and ends the way back")
+            self._has_told = True
+        return is_due
 
     def _ask(self, membership: Membership, now_ms: int) -> None:
         if membership.ids != (self._node_id,):
@@ -106,11 +108,6 @@ class AgreedSettings:
         unheard = (Clock(), 0)
         heard = {each: self._heard.get(each, unheard) for each in others}
         return [each for each in others if heard[each][0].rules < RULES or heard[each][1] < since_ms]
-
-    def finalize(self) -> bytes:
-        """The entry from which on the newest rules hold."""
-        logger.info("rules %d hold from now on", RULES)
-        return make_entry(OpCode.RULES, RULES.to_bytes(4, "little"))
 
     def _set_clock(self, now_ms: int, wall_ms: int, membership: Membership, *, may_fall: bool) -> list[tuple[int, bytes]]:
         before_ms = self.clock.step(now_ms, wall_ms, self._node_id, membership.voters, may_fall)

@@ -43,6 +43,7 @@ from fastzk.node.engine.ports import World
 from fastzk.node.engine.presence import Presence
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
+from fastzk.node.engine.reconfig import TOO_OLD
 from fastzk.node.engine.session_clock import SessionClock
 from fastzk.node.engine.sharing import Sharing
 from fastzk.node.engine.silence import Silence
@@ -311,6 +312,9 @@ class NodeCore:
                 self._touch(message.session_ids)
             case Resend():
                 self.worker_updates.lose()
+            case Present() | Ask() if sender in self.leader_duties.too_old():
+                # It would take each snapshot for damaged, and fetch it again.
+                raise ProtocolError(f"{TOO_OLD} that node")
             case Present():
                 self._presence.on_message(sender, message, self._now_ms)
             case Sample():

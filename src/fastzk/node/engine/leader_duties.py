@@ -3,7 +3,9 @@
 
 Rule: it begins when the entry that opens the epoch is applied, and ends with the reign.
 Rule: the members that an ensemble was founded with are the log's first membership, so that every node has them from there and
-not from what it was started with."""
+not from what it was started with.
+Rule: the block that ends an upgrade is the first to name data directories.  A version that knows no rules would pass over their
+entry, and judge writes otherwise than the members; names it cannot read, so it neither takes that block nor starts on it."""
 
 from __future__ import annotations
 
@@ -71,8 +73,10 @@ class LeaderDuties:
 
     def tick(self, now_ms: int, wall_ms: int) -> None:
         """A tick in which the node leads and its epoch has begun; the wall clock is the leader's stamp."""
-        if self._peer.membership_index == 0 or self._is_address_new() or self._is_directory_unnamed():
-            self._propose_own_members()
+        if self._agreed_settings.are_rules_due(now_ms, self._peer.membership) and self._may_end_upgrade():
+            self._end_upgrade()
+        elif self._peer.membership_index == 0 or self._is_address_new() or self._is_directory_unnamed():
+            self.propose_members(self._own_members(), [])
         self.reconfig.step(now_ms)
         is_idle = self._proposing.is_idle
         for session_id, attach_zxid in self._session_clock.due(self._machine):
@@ -114,12 +118,28 @@ class LeaderDuties:
         elif not members.old_voters:
             self._log_members(members, [entry])
 
-    def _propose_own_members(self) -> None:
+    def _own_members(self) -> Members:
+        """Those in force, with the address that this node was given."""
         own, members = self._peer_addresses.own, self._peer_addresses.members
-        if own is not None:
-            every = [replace(each, address=own) if each.node_id == self._config.node_id else each for each in members.members]
-            members = replace(members, members=tuple(every))
-        self.propose_members(members, [])
+        if own is None:
+            return members
+        every = [replace(each, address=own) if each.node_id == self._config.node_id else each for each in members.members]
+        return replace(members, members=tuple(every))
+
+    def _may_end_upgrade(self) -> bool:
+        """Not while it is under way, nor while old and new voters decide together."""
+        return self._peer.membership_index <= self._machine.applied_index and not self._peer_addresses.members.old_voters
+
+    def _end_upgrade(self) -> bool:
+        """False: not now, and nothing is done."""
+        in_force = self._peer_addresses.members
+        members = self._own_members() if self._peer.membership_index == 0 else in_force
+        is_logged = self._log_members(
+            self._rejoining.named(members, in_force), [make_entry(OpCode.RULES, RULES.to_bytes(4, "little"))]
+        )
+        if is_logged:
+            logger.info("rules %d hold from now on", RULES)
+        return is_logged
 
     # --- what reconfig.py asks for
 
@@ -183,11 +203,11 @@ class LeaderDuties:
         self._proposing.drop(OpCode.CONFIG)
         return True
 
-    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
-        lacking = self._agreed_settings.lacking(self._peer.membership, now_ms, since_ms)
-        if not lacking and self._machine.rules < RULES:
-            self.propose(self._agreed_settings.finalize())
-        return lacking
+    def lacking(self, now_ms: int, since_ms: int) -> list[int]:
+        return self._agreed_settings.lacking(self._peer.membership, now_ms, since_ms)
+
+    def finalize(self) -> bool:
+        return self._machine.rules >= RULES or (self._may_end_upgrade() and self._end_upgrade())
 
     def propose(self, entry: bytes) -> None:
         """Has an entry of the leader itself logged, in one of the next blocks."""

@@ -48,6 +48,7 @@ from fastzk.state.reconfig import (
 
 # What judge() gives besides error codes: machine.pxd says more.
 JUDGED_OVER, JUDGED_KNOWN = 1, 2
+TOO_OLD = "the upgrade is ended, and a former version must be replaced by this one at"
 
 logger = logging.getLogger("fastzk.reconfig")
 
@@ -91,8 +92,11 @@ class Ensemble(Protocol):
     def propose_members(self, members: Members, entries: Sequence[bytes]) -> bool:
         """Logs [OpCode.MEMBERS] and these entries as one block of kind 1.  False: not now, and nothing is done."""
 
-    def finalize(self, now_ms: int, since_ms: int) -> list[int]:
-        """Has the newest rules hold; gives the members that have not said since then that they know them: then nothing is done."""
+    def lacking(self, now_ms: int, since_ms: int) -> list[int]:
+        """The members that have not said since then that they know the newest rules; they are asked."""
+
+    def finalize(self) -> bool:
+        """Has those hold, by a block of members.  False: not now, and nothing is done."""
 
     def propose(self, entry: bytes) -> None:
         """Logs an entry with the next batch."""
@@ -116,7 +120,7 @@ class Phase(Enum):
 
 
 class _TooEarly(Exception):  # noqa: N818
-    """A new leader has not heard enough of the others yet to judge."""
+    """The leader has not heard enough of the others yet to judge, or cannot act on it now."""
 
 
 class ReconfigDriver:
@@ -240,11 +244,13 @@ class ReconfigDriver:
         if self._finalizing[0] != entry:
             self._finalizing = entry, now_ms
         since_ms = self._finalizing[1]
-        if lacking := self._ensemble.finalize(now_ms, since_ms):
+        if lacking := self._ensemble.lacking(now_ms, since_ms):
             if now_ms - since_ms < limits.TRANSFER_MS_MAX:
                 raise _TooEarly
             why = f"`fastzk finalize` finds members {', '.join(map(str, lacking))} of an older version, or silent"
             raise ReconfigError(ErrorCode.NEW_CONFIG_NO_QUORUM, why)
+        if not self._ensemble.finalize():
+            raise _TooEarly
         self._ensemble.propose(_answer(_asker(entry), ErrorCode.OK))
         self._ask_again(entry.node_id)
 
@@ -426,7 +432,7 @@ def _is_majority(count: int, members: Members) -> bool:
 
 
 def _upgrade_first(node_ids: Sequence[int]) -> str:
-    return f"node {', '.join(map(str, node_ids))} is of a former version, and the upgrade is ended: give it this version first"
+    return f"{TOO_OLD} node {', '.join(map(str, node_ids))}"
 
 
 def _asker(entry: Entry) -> Asker:

@@ -192,7 +192,7 @@ class Rejoining:
         return self._others.named(members, in_force)
 
     def with_rejoining(self, members: Members, node_id: int, directory: int) -> Members | None:
-        """The leader's: the members with the directory for which another node asks; None where none are named yet."""
+        """The leader's: the members with the directory for which another node asks; None where that is no member."""
         return self._others.rejoining(members, node_id, directory)
 
     def applied(self, rejoins: Iterable[tuple[int, int]], index: int, epoch: int) -> None:
