@@ -55,6 +55,17 @@ def test_a_backup_is_the_snapshot_that_a_node_would_take(tmp_path: Path, snapsho
     assert again.getvalue() == written
 
 
+@pytest.mark.parametrize("left", [None, b"fastzk nonsense"], ids=["missing", "damaged"])
+def test_the_log_is_read_without_the_file_of_members(tmp_path: Path, left: bytes | None) -> None:
+    """Else a node that stands alone, and does not start for that, could be neither backed up nor recovered."""
+    path = make_directory(tmp_path / "data", committed_index=LAST)
+    whole = read_state(str(path))
+    (path / "members").unlink()
+    if left:
+        (path / "members").write_bytes(left)
+    assert contents(read_state(str(path)).arena) == contents(whole.arena)
+
+
 def test_of_a_node_that_runs_only_what_is_committed_counts(tmp_path: Path, impatient: None) -> None:
     path = make_directory(tmp_path / "data", committed_index=5)
     claim = DataDirectory.claim(str(path), NODE_ID, (1, 2, 3), MEMBERS.encode())

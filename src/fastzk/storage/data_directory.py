@@ -187,7 +187,7 @@ def identify(disk: Disk, path: str, node_id: int, voters: Sequence[int], members
     former = _LINE_1.fullmatch(line)
     match = _LINE.fullmatch(line)
     if former is None and (match is None or checksum(match[1], b"") != match[4]):
-        raise IdentityError(f"{file}: is not right, though the directory has been in use: {line[:40]!r}")
+        raise IdentityError(f"{file}: is not right, though the directory has been in use: {line[:40]!r}; {_MEMBERS_ADVICE}")
     found_id, uid = (int(former[1]), former[3]) if former else (int(match[2]), match[3]) if match else (0, b"")
     if found_id != node_id:
         raise IdentityError(f"{path}: holds the data of node {found_id}, not of node {node_id}")
@@ -205,9 +205,9 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
     try:
         stored = file.load()
     except TextDamaged as damaged:
-        raise IdentityError(f"{damaged}; {_MEMBERS_ADVICE}") from damaged
+        raise IdentityError(f"{damaged}; {_MEMBERS_ADVICE}{_OR_RECOVER}") from damaged
     if stored is None:
-        raise IdentityError(f"{file.path}: missing, though node {node_id} has been in use; {_MEMBERS_ADVICE}")
+        raise IdentityError(f"{file.path}: missing, though node {node_id} has been in use; {_MEMBERS_ADVICE}{_OR_RECOVER}")
     # Behind them the log may have written whose directories they are.
     given, identity.members = identity.members, stored
     if _VERSIONS.sub(b"", stored.partition(b"directory ")[0]) == _VERSIONS.sub(b"", given):
@@ -236,6 +236,7 @@ _MEMBERS_ADVICE = (
     "a member of an ensemble may be given a new --data-dir, and takes everything from the other nodes; for a node that stands "
     "alone put back a copy of the file"
 )
+_OR_RECOVER = ", or keep its data by `fastzk-node recover`"
 
 
 def _upgrade(disk: Disk, path: str, node_id: int, of: str, voters: Sequence[int], identity: Identity) -> None:

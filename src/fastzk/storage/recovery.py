@@ -38,7 +38,7 @@ class RecoveryRefused(Exception):  # noqa: N818
     def __init__(self, damage: Damage) -> None:
         super().__init__(
             f"{damage}; this node decides alone, so nobody else holds what is lost, and nothing was changed: "
-            "put back a copy of the whole data directory, or begin anew with another --data-dir"
+            "put back a copy of the whole data directory, restore a backup, or keep what is right by `fastzk-node recover`"
         )
         self.damage = damage
 

@@ -26,7 +26,7 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.snapshot.write import SnapshotEncoder
 from fastzk._core.tree.namespace import format_tree
 from fastzk.raft.messages import Payload
-from fastzk.state.members import Members, MembersError
+from fastzk.state.members import NOWHERE, Member, Members, MembersError
 from fastzk.storage.checked import CheckedText, TextDamaged
 from fastzk.storage.data_directory import LOCK_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
 from fastzk.storage.disk import Disk, File, RealDisk, RealFile
@@ -186,7 +186,7 @@ def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int 
             raise  # it was being written
         epoch = damage.epoch  # the log is whole without it
     history = HistoryFile(disk, path, node_id, uid).load()
-    state = _newest_snapshot(disk, path, history) or _empty_state(CheckedText(disk, path, MEMBERS_NAME, node_id, uid).load())
+    state = _newest_snapshot(disk, path, history) or _empty_state(_first_members(disk, path, node_id, uid))
     state.history = state.history or history
     state.node_id, state.epoch, state.committed_index = node_id, epoch, vote.committed_index
     state.is_cut_off = is_cut_off
@@ -239,10 +239,19 @@ def _snapshot_state(file: File) -> StoredState:
     return StoredState(arena, machine, meta.end, meta.history, Members.decode(meta.membership))
 
 
-def _empty_state(members: bytes | None) -> StoredState:
+def _first_members(disk: Disk, path: str, node_id: int, uid: int) -> Members:
+    """Those before the log.  A log tells its own soon after it begins, so their file may be lost."""
+    try:
+        stored = CheckedText(disk, path, MEMBERS_NAME, node_id, uid).load()
+    except TextDamaged:
+        stored = None
+    return Members.decode(stored) if stored else Members((Member(node_id, "voter", NOWHERE),))
+
+
+def _empty_state(members: Members) -> StoredState:
     arena = _new_arena()
     format_tree(arena)
-    return StoredState(arena, Machine(arena, 0), End(), 0, Members.decode(members or b""))
+    return StoredState(arena, Machine(arena, 0), End(), 0, members)
 
 
 def _new_arena() -> Arena:
