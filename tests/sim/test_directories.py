@@ -13,6 +13,7 @@ from calm import calm
 from fastzk._core.apply.blocks import make_entry
 from fastzk.defs import OpCode
 from fastzk.node.engine.rejoin import Rejoining
+from fastzk.raft.messages import Append
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
@@ -248,6 +249,29 @@ def test_a_node_from_its_days_alone_does_not_lead_alone() -> None:
     assert known.core is None
     assert "decides alone, and --peers names 2, 3, too" in refused[0]
     assert "--peers 1=127.0.0.1:2881" in refused[0]
+
+
+@pytest.mark.parametrize("later", [0, 1])
+def test_an_old_copy_from_its_days_alone_meets_the_leader_of_those_who_joined(later: int) -> None:
+    """It begins an epoch at its start, and is still writing that down.  Beside one of the same number it must not go on."""
+    world = Divided()
+    world.reach()
+    alone = Host(world, 1, {1: world.nodes[1].config.peers[1]})
+    world.leads = lambda host, epoch: None  # type: ignore[method-assign]
+    alone.start()
+    assert alone.core is not None
+    core = alone.core
+    core.wake(alone.now_ms(), alone.wall_ms())
+    core.finish()
+    assert core.is_vouching
+    heartbeat = Append(2, core.peer.epoch + later, 0, 0, (), 0, 1)
+    if not later:
+        with pytest.raises(HistoriesDiffer, match="which decides alone"):
+            core.on_node_message(2, heartbeat)
+        return
+    core.on_node_message(2, heartbeat)
+    world.pass_s(0.1)
+    assert (alone.core, core.is_vouching, core.peer.leader_id) == (core, False, 2)
 
 
 def test_entries_of_one_index_and_epoch_that_are_not_the_same_are_told_apart() -> None:

@@ -428,6 +428,9 @@ class Peer(Elector):
             self._outbox.append((message.sender, AppendReply(self.node_id, self.epoch, True, 0, 0, 0, 0, self.is_sound)))
             return
         if message.epoch == self.epoch and self.leader_id is not None:
+            if self.leader_id == self.node_id and self.membership.voters == (self.node_id,):
+                # No election could ever settle it.
+                raise HistoriesDiffer(f"node {message.sender} leads epoch {self.epoch:#x}, as does this one, which decides alone")
             if self.leader_id != message.sender:
                 raise ProtocolError(f"nodes {self.leader_id} and {message.sender} both lead epoch {self.epoch}")
             self._silent_ticks = 0

@@ -542,7 +542,8 @@ class NodeCore:
                 self._apply(batch)
                 self.peer.applied(batch.last_index)
             self.machine.send_commits(self._workers)
-        if ready.is_new_leader:
+        # While its vote was saved a node that took itself for alone may have heard of a later epoch.
+        if ready.is_new_leader and (ready.hard_state is None or ready.hard_state[0] == self.peer.epoch):
             self._begin_epoch()
         # A long log after a restart: between its pieces the other nodes must be heard and answered.
         self.is_left_over = ready.is_more_committed
