@@ -314,7 +314,7 @@ def _who_is_missing(client: Client, wanted: str | None) -> str:
     if not new:
         return "too few of the voters that there would be answer, or one is of a former version: `fastzk status` has which"
     return (
-        f"{' and '.join(new)} is of a former version, did not come, or did not get all data; the leader's log says which.  Does "
+        f"{' and '.join(new)} did not come, did not get all data, or came in a former version; the leader's log says which.  Does "
         "it run, with some of the members in its --peers and no other ensemble's data?  Do they reach each other at these "
         "addresses, and believe each other's certificates?"
     )
