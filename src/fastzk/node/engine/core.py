@@ -43,7 +43,6 @@ from fastzk.node.engine.ports import World
 from fastzk.node.engine.presence import Presence
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
-from fastzk.node.engine.reconfig import TOO_OLD
 from fastzk.node.engine.session_clock import SessionClock
 from fastzk.node.engine.sharing import Sharing
 from fastzk.node.engine.silence import Silence
@@ -312,10 +311,8 @@ class NodeCore:
                 self._touch(message.session_ids)
             case Resend():
                 self.worker_updates.lose()
-            case Present() | Ask() if sender in self.leader_duties.too_old():
-                # It would take each snapshot for damaged, and fetch it again.
-                raise ProtocolError(f"{TOO_OLD} that node")
             case Present():
+                self.leader_duties.refuse_too_old(sender)
                 self._presence.on_message(sender, message, self._now_ms)
             case Sample():
                 self._trees.on_message(sender, message)
@@ -329,6 +326,7 @@ class NodeCore:
                 if sender == self.peer.leader_id:
                     self._fetching.offered(sender, self.peer.epoch, message, self.machine.applied_index, self._now_ms)
             case Ask():
+                self.leader_duties.refuse_too_old(sender)
                 self._sharing.on_message(sender, message)
             case Clock():
                 self._agreed_settings.on_message(sender, message, self._now_ms, self._wall_ms)

@@ -23,9 +23,10 @@ from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.peer_addresses import PeerAddresses
 from fastzk.node.engine.ports import Nodes
 from fastzk.node.engine.proposing import Proposing
-from fastzk.node.engine.reconfig import ReconfigDriver
+from fastzk.node.engine.reconfig import TOO_OLD, ReconfigDriver
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.session_clock import SessionClock
+from fastzk.raft.messages import ProtocolError
 from fastzk.raft.peer import Busy, ChangePending, EpochFull, NotLeader, Peer, Role
 from fastzk.state.members import Members
 from fastzk.wire.blocks import BLOCK_MEMBERS
@@ -117,6 +118,11 @@ class LeaderDuties:
             self.propose(entry)
         elif not members.old_voters:
             self._log_members(members, [entry])
+
+    def refuse_too_old(self, node_id: int) -> None:
+        """Raises ProtocolError for one that has missed the end of an upgrade: it would fetch each snapshot again, as damaged."""
+        if node_id in self.too_old():
+            raise ProtocolError(f"{TOO_OLD} that node")
 
     def _own_members(self) -> Members:
         """Those in force, with the address that this node was given."""
