@@ -46,11 +46,8 @@ cdef class NodeCore:
     cdef LogMatching _log_matching
     cdef readonly object rejoining
     cdef readonly Snapshots snapshots
-    cdef object _sharing
-    cdef object _fetching
+    cdef object _upkeep
     cdef object _slow_disk
-    cdef object _trees
-    cdef object _log_format
     cdef readonly Proposing proposing
     cdef Pending _pending
     cdef bint _was_leader

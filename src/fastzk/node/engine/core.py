@@ -30,11 +30,9 @@ from fastzk.defs import OpCode
 from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.commit_notices import CommitNotices
 from fastzk.node.engine.disk_tasks import DiskTasks, SoundnessBeside
-from fastzk.node.engine.divergence import Diverged, Trees
-from fastzk.node.engine.fetching import Fetching
+from fastzk.node.engine.divergence import Diverged
 from fastzk.node.engine.housekeeping import Housekeeping
 from fastzk.node.engine.leader_duties import LeaderDuties
-from fastzk.node.engine.log_format import LogFormat
 from fastzk.node.engine.log_history import LogHistory
 from fastzk.node.engine.log_matching import LogMatching
 from fastzk.node.engine.logged_members import LoggedMembers
@@ -44,14 +42,13 @@ from fastzk.node.engine.presence import Presence
 from fastzk.node.engine.proposing import Proposing
 from fastzk.node.engine.read_index import ReadIndex
 from fastzk.node.engine.session_clock import SessionClock
-from fastzk.node.engine.sharing import Sharing
 from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.slow_disk import SlowDisk
 from fastzk.node.engine.snapshots import Snapshots
 from fastzk.node.engine.startup import agreed_settings_of, loaded, members_file, peer_of, recovered, rejoining_of, writer_of
+from fastzk.node.engine.upkeep import Upkeep
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
-from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import Append, AppendReply, ProtocolError, Range, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.raft.ready import Ready
 from fastzk.storage.disk_thread import Task
@@ -81,7 +78,6 @@ class NodeCore:
         self._vote = found.vote_file
         self.history = LogHistory(found.history, found.history_file, self.files, world.nodes)
         self.writer = writer_of(config, world, self.log)
-        self._log_format = LogFormat(config, world, self.writer, self.files)
         self.machine, base = loaded(config, world, arena, store, found.snapshot)
         self._logged_members = LoggedMembers(base, self.log)
         self._members_file = members_file(config, world)
@@ -89,10 +85,7 @@ class NodeCore:
         self._log_matching = LogMatching(self.peer, self.writer)
         self.rejoining = rejoining_of(config, world, found, base, SoundnessBeside(found.soundness_file, self._vouch))
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)
-        self._sharing = Sharing(store, world.nodes.send, self.files)
-        self._fetching = Fetching(store, world.nodes.send, self.files)
         self._slow_disk = SlowDisk(self.peer)
-        self._trees = Trees(config, world, self.machine, self.snapshots, self.files)
         # Prepared: an acknowledgement, for the log thread, which has told it up to an index.  Open: what only a leader does is not
         # ended yet.  Left: what the log thread has done is not taken in this turn yet.
         self._has_prepared = self._was_leader = self._is_desk_open = self._is_log_left = False
@@ -111,6 +104,9 @@ class NodeCore:
         self._pending = self.proposing.pending
         self.agreed_room = AgreedRoom(
             config.node_id, self.machine, arena, world.tree_bytes, world.disk, self.writer, store.directory
+        )
+        self._upkeep = Upkeep(
+            config, world, self.peer, self.machine, self.writer, store, self.snapshots, self.agreed_room, self.files
         )
         self.worker_updates = WorkerUpdates(config, self.peer, self.machine, self.rejoining, self.writer, world.workers, now_ms)
         self._read_index = ReadIndex(config.node_id, self.peer, self.machine, world)
@@ -221,8 +217,7 @@ class NodeCore:
         return True
 
     def _tick(self) -> None:
-        if self._fetching.has_arrived:
-            raise StartAnew("a snapshot has been fetched, which is to be begun with")
+        self._upkeep.raise_if_fetched()
         is_one_silent = self._silence.look(self._led(), self._ticks)
         if is_one_silent:
             self.session_clock.lose(limits.SILENT_TICKS * limits.TICK_MS)
@@ -233,8 +228,7 @@ class NodeCore:
         self.worker_updates.tick()
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
-        self._fetching.tick(self._now_ms, self.machine.applied_index)
-        self._sharing.tick(self._now_ms, self.peer.behind(), self.snapshots.removed)
+        self._upkeep.tick(self._now_ms)
         if self._ticks % limits.TEND_TICKS == 0:
             self._tend()
         is_floor_due = self._ticks % limits.FLOOR_TICKS == 0 and not self.promises.is_busy
@@ -256,12 +250,9 @@ class NodeCore:
     def _tend(self) -> None:
         """What is in no hurry.  Raises LogFailed if the log thread has failed at what it does while nobody writes."""
         self.writer.raise_failure()
-        self._log_format.tend(self.machine.rules)
-        if self.snapshots.save_room(self.agreed_room.look(self.snapshots.needed())):
+        if self._upkeep.look_at_disk():
             self._presence.tell_all()
-        self._trees.compare(self.peer.membership.voters, self._now_ms)
-        if self.snapshots.tend(self._sharing.fetched()):
-            self.peer.purged()
+        self._upkeep.tend_snapshots(self._now_ms)
         self._peer_addresses.tick(self._now_ms)
 
     def _led(self) -> list[int]:
@@ -314,24 +305,19 @@ class NodeCore:
             case Present():
                 self.leader_duties.refuse_too_old(sender)
                 self._presence.on_message(sender, message, self._now_ms)
-            case Sample():
-                self._trees.on_message(sender, message)
+            case Sample() | Offer() | Piece():
+                self._upkeep.on_message(sender, message, self._now_ms)
             case Load():
                 self._tells.on_load(sender, message)
             case Rejoin():
                 entry = self.rejoining.entry_for(sender, message.nonce) if self.is_leader else None
                 if entry is not None:
                     self.leader_duties.let_rejoin(sender, message.directory, entry)
-            case Offer():
-                if sender == self.peer.leader_id:
-                    self._fetching.offered(sender, self.peer.epoch, message, self.machine.applied_index, self._now_ms)
             case Ask():
                 self.leader_duties.refuse_too_old(sender)
-                self._sharing.on_message(sender, message)
+                self._upkeep.on_message(sender, message, self._now_ms)
             case Clock():
                 self._agreed_settings.on_message(sender, message, self._now_ms, self._wall_ms)
-            case Piece():
-                self._fetching.on_message(sender, message, self._now_ms)
             case Vote() | VoteReply() | TimeoutNow():
                 if isinstance(message, Vote) and self.rejoining.holds_more(message.last_index):
                     self._presence.tell(sender)  # else it might win with the vote of an older copy
@@ -434,10 +420,7 @@ class NodeCore:
 
     def close(self) -> None:
         """Ends in order: what was queued for the log is on the disk afterwards.  Raises LogFailed."""
-        self.snapshots.close()
-        self._sharing.close()
-        self.files.close()
-        self._fetching.close()
+        self._upkeep.close()
         self.promises.close()
         self.writer.close()
         self._vote_task(self.peer.epoch, self.peer.vote)()

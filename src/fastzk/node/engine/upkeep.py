@@ -1,0 +1,88 @@
+"""What an engine does beside its writes, and in no hurry: it gives snapshots to who is behind (sharing.py), fetches one when it is
+behind itself (fetching.py), compares its tree with the others' (divergence.py), and looks after its disk.
+
+Rule: it goes by ticks, and by messages that no write waits for."""
+
+from __future__ import annotations
+
+from fastzk._core.apply.machine import Machine
+from fastzk.config import NodeConfig
+from fastzk.node.engine.agreed_room import AgreedRoom
+from fastzk.node.engine.disk_tasks import DiskTasks
+from fastzk.node.engine.divergence import Trees
+from fastzk.node.engine.fetching import Fetching
+from fastzk.node.engine.log_format import LogFormat
+from fastzk.node.engine.ports import World
+from fastzk.node.engine.sharing import Sharing
+from fastzk.node.engine.snapshots import Snapshots
+from fastzk.node.process.restart import StartAnew
+from fastzk.raft.peer import Peer
+from fastzk.storage.log import LogWriter
+from fastzk.storage.snapshots import SnapshotStore
+from fastzk.wire.maintenance_messages import Ask, Offer, Piece, Sample
+
+
+class Upkeep:
+    """One node's."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        world: World,
+        peer: Peer,
+        machine: Machine,
+        writer: LogWriter,
+        store: SnapshotStore,
+        snapshots: Snapshots,
+        agreed_room: AgreedRoom,
+        files: DiskTasks,
+    ) -> None:
+        self._peer = peer
+        self._machine = machine
+        self._snapshots = snapshots
+        self._agreed_room = agreed_room
+        self._files = files
+        self._log_format = LogFormat(config, world, writer, files)
+        self._sharing = Sharing(store, world.nodes.send, files)
+        self._fetching = Fetching(store, world.nodes.send, files)
+        self._trees = Trees(config, world, machine, snapshots, files)
+
+    def raise_if_fetched(self) -> None:
+        """Raises StartAnew once a snapshot has arrived."""
+        if self._fetching.has_arrived:
+            raise StartAnew("a snapshot has been fetched, which is to be begun with")
+
+    def tick(self, now_ms: int) -> None:
+        """Moves the transfers on."""
+        self._fetching.tick(now_ms, self._machine.applied_index)
+        self._sharing.tick(now_ms, self._peer.behind(), self._snapshots.removed)
+
+    def look_at_disk(self) -> bool:
+        """True when the other nodes are to hear at once how much room it has."""
+        self._log_format.tend(self._machine.rules)
+        return self._snapshots.save_room(self._agreed_room.look(self._snapshots.needed()))
+
+    def tend_snapshots(self, now_ms: int) -> None:
+        """Raises StartAnew or Diverged first, when this node's tree is not that of the others."""
+        self._trees.compare(self._peer.membership.voters, now_ms)
+        if self._snapshots.tend(self._sharing.fetched()):
+            self._peer.purged()
+
+    def on_message(self, sender: int, message: Ask | Offer | Piece | Sample, now_ms: int) -> None:
+        """Another node says something of a snapshot, or of its tree."""
+        match message:
+            case Sample():
+                self._trees.on_message(sender, message)
+            case Ask():
+                self._sharing.on_message(sender, message)
+            case Piece():
+                self._fetching.on_message(sender, message, now_ms)
+            case Offer() if sender == self._peer.leader_id:
+                self._fetching.offered(sender, self._peer.epoch, message, self._machine.applied_index, now_ms)
+
+    def close(self) -> None:
+        """Ends the thread for files, too: after those that give it last tasks, before what it may still be writing is closed."""
+        self._snapshots.close()
+        self._sharing.close()
+        self._files.close()
+        self._fetching.close()
