@@ -14,6 +14,8 @@ from random import Random
 
 import pytest
 
+from fastzk.config import Address
+from fastzk.state.members import Members
 from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.history import HistoryFile
@@ -135,6 +137,22 @@ def test_other_peers_than_at_the_first_use_are_passed_over_and_that_is_said(tmp_
         assert directory.members == b"one\ntwo\n"
         assert len(directory.notes) == notes
         assert all("--peers, which counts only at the first use" in note for note in directory.notes)
+
+
+@pytest.mark.parametrize(("stored", "given", "notes"), [([3], [3], 0), ([3, 4], [3], 1), ([3], [3, 4], 1), ([4], [3], 1)])
+def test_a_new_address_is_passed_over_unless_the_node_is_alone(
+    tmp_path: Path, stored: list[int], given: list[int], notes: int
+) -> None:
+    def members(ids: list[int], port: int) -> bytes:
+        return Members.from_peers({each: Address("127.0.0.1", port + each) for each in ids}).encode()
+
+    path = str(tmp_path / "data")
+    first = DataDirectory.claim(path, 3, stored, members(stored, 2880))
+    SoundnessFile(RealDisk(), path, 3, first.uid).save(Soundness.sound())
+    first.close()
+    directory = DataDirectory.claim(path, 3, given, members(given, 2890))
+    directory.close()
+    assert len(directory.notes) == notes
 
 
 def test_while_no_ensemble_is_founded_the_last_peers_count(tmp_path: Path) -> None:

@@ -53,6 +53,7 @@ _LINE_1 = re.compile(rb"fastzk 1 node (\d{1,9}) of (\d{1,3}(?:,\d{1,3})*) uid ([
 _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
 _LINE_SIZE_MAX = 160
 _VERSIONS = re.compile(rb"\nversion \d+\n")  # of members: how often they were changed
+_MEMBER_IDS = re.compile(rb"^member (\d+) ", re.MULTILINE)
 # Who only asks whether a directory is in use holds its lock for a moment; a node that was killed until the kernel has taken back
 # its memory, which may be gigabytes.
 _LOCK_TRIES, _LOCK_PAUSE_S = 100, 0.02
@@ -212,6 +213,8 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
     given, identity.members = identity.members, stored
     if _VERSIONS.sub(b"", stored.partition(b"directory ")[0]) == _VERSIONS.sub(b"", given):
         return
+    if _MEMBER_IDS.findall(stored) == _MEMBER_IDS.findall(given) == [b"%d" % node_id]:
+        return  # a node that is alone logs its new address by itself
     if has_others and _is_unfounded(SoundnessFile(disk, path, node_id, identity.uid)):
         file.save(given)
         identity.members = given
