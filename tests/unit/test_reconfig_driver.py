@@ -239,6 +239,18 @@ def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     assert story.steps == [], "it changes no members"
 
 
+@pytest.mark.parametrize("unsure", [[], [4]])
+def test_an_upgrade_is_not_ended_in_the_middle_of_a_change(unsure: list[int]) -> None:
+    """Nor is the node that is awaited blamed for it."""
+    story = Story()
+    story.twin.unsure = unsure
+    story.ask(body([spec(4)]))
+    story.commit()
+    story.ask(body([FINALIZE]), session_id=8)
+    story.commit()
+    assert (story.twin.answers, story.twin.is_final) == ([(8, ErrorCode.RECONFIG_IN_PROGRESS)], False)
+
+
 def test_a_change_that_leaves_too_few_is_refused_once_all_could_have_been_heard() -> None:
     story = Story()
     story.twin.following.discard(3)

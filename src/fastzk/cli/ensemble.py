@@ -256,6 +256,10 @@ def finalize(connection: Connection) -> None:
         raise click.ClickException(f"only the super user may do that: {WHO_RULES}") from None
     except BadArgumentsError:
         raise click.ClickException("the leader is of an older version: upgrade every node first") from None
+    except ReconfigInProcessError:
+        raise click.ClickException(
+            "nothing is changed: a change of members is under way; say it again when that has ended"
+        ) from None
     except NewConfigNoQuorumError:
         text = "a member does not answer, or is of an older version; `fastzk status` shows which, as does the leader's log"
         raise click.ClickException(f"nothing is changed: {text}") from None

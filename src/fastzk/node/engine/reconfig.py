@@ -241,6 +241,8 @@ class ReconfigDriver:
     def _finalize(self, entry: Entry, now_ms: int, *, is_allowed: bool) -> None:
         if not is_allowed:
             raise ReconfigError(ErrorCode.NO_AUTH, "it may not write /zookeeper/config")
+        if self.phase is not Phase.IDLE:
+            raise ReconfigError(ErrorCode.RECONFIG_IN_PROGRESS, "`fastzk finalize` finds a change of members under way")
         if self._finalizing[0] != entry:
             self._finalizing = entry, now_ms
         since_ms = self._finalizing[1]
