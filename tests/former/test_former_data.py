@@ -17,8 +17,9 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.reads import answer
 from fastzk.data import ACL, Id, ZnodeStat, make_digest_acl_credential
 from fastzk.defs import OpCode
+from fastzk.node.process.recover import main as recover_command
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory
+from fastzk.storage.data_directory import DataDirectory, IdentityError
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.recovery import recover
 from fastzk.storage.segments import examine
@@ -104,6 +105,15 @@ def test_what_a_former_version_wrote_is_read_without_a_start(tmp_path: Path, nam
     state, told = read_state(str(tmp_path / ensemble / str(node_id))), expected(name)[ensemble]
     assert (state.end.last_zxid, state.machine.digest) == (int(told["zxid"], 0), int(told["digest"], 16))
     assert tree_of(ArenaReader(state.arena)) == told["tree"]
+
+
+@pytest.mark.parametrize("name", FORMER)
+def test_recover_says_beforehand_that_it_ends_the_way_back(tmp_path: Path, name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    unpack(name, tmp_path)
+    path = str(tmp_path / "three" / "2")
+    with pytest.raises(IdentityError, match="nothing was changed"):
+        recover_command(["--data-dir", path])
+    assert "no former version can use" in capsys.readouterr().out
 
 
 @pytest.mark.process

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from fastzk._core.apply.machine import RULES
 from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.checked import TextDamaged
 from fastzk.storage.data_directory import IdentityError, claimed
@@ -77,6 +78,8 @@ def _told(path: str, state: StoredState) -> str:
         f"    znodes        {counts['znodes']}, of which {counts['ephemerals']} are ephemeral and go",
         f"    sessions      {counts['sessions']}, which all expire",
     ]
+    if state.machine.rules < RULES:
+        lines.append("    upgrade       open, and this ends it: no former version can use the directory afterwards, or join")
     if state.damage is not None:
         lines.append(f"    DAMAGED       {state.damage}: what was behind the last entry is lost")
     return "\n".join(lines)
