@@ -95,6 +95,7 @@ def test_who_interrupts_a_change_is_told_that_it_goes_on(ensemble: GrowingEnsemb
         terminal.sendintr()
         terminal.expect("the change is not taken back")
         assert "another change of members is under way" in fastzk(tmp_path, "reconfig", "-remove", "7", code=1, **me).stderr
+        assert "a change of members is under way" in fastzk(tmp_path, "finalize", code=1, **me).stderr
         terminal.expect(pexpect.EOF)
         wait_for(lambda: not is_under_way(), 60, "the change to be given up")
 
@@ -103,7 +104,8 @@ def test_status_tells_of_a_member_that_has_never_run(ensemble: GrowingEnsemble, 
     me = {"FASTZK_SERVERS": ensemble.native_hosts, "FASTZK_AUTH": f"digest:{SUPER}"}
     assert "were asked" not in fastzk(tmp_path, "status", "--wait", "30", **me).stderr
     fastzk(tmp_path, "reconfig", "-add", f"9=127.0.0.1:{free_ports(1)[0]}:0:observer", **me)
-    assert "as before their first start: node 9\n" in fastzk(tmp_path, "status", **me).stderr
+    for servers in (ensemble.native_hosts, f"zk://{ensemble.zk_hosts}"):
+        assert "as before their first start: node 9\n" in fastzk(tmp_path, "-s", servers, "status", **me).stderr
 
 
 def test_a_node_that_lost_its_disk_comes_back_with_the_peers_of_its_first_day(disk: Path, tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ Method: the installed program between two real nodes, of which one is killed and
 
 import signal
 import subprocess
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -11,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from fastzk import Client
+from fastzk.cli.mirror import Mirror
+from fastzk.cli.walking import LISTINGS_MAX
 from fastzk.data import make_digest_acl
 from fastzk.errors import NoNodeError
 from fastzk.testing.ensemble import Ensemble, wait_for
@@ -124,6 +127,25 @@ def test_it_is_said_once_that_what_was_deleted_stays_in_the_copy(
         running.send_signal(signal.SIGINT)
         said = [line for line in running.stderr if "is level" not in line]
     assert said == ["fastzk: /c/one stays, as does all that is deleted at the source, unless --delete is given\n"]
+
+
+def test_that_is_said_behind_more_than_are_asked_for_at_once(
+    clients: tuple[Client, Client], capsys: pytest.CaptureFixture[str]
+) -> None:
+    source, target = clients
+    source.create("/app/one", makepath=True)
+    mirror = Mirror(source, "/app", target, "/c", is_deleting=False)
+    mirror.watch()
+    mirror.level()
+    for made in [source.create_async(f"/app/never-copied-{number}") for number in range(LISTINGS_MAX)]:
+        source.delete_async(made.get())
+    source.delete("/app/one")
+    is_all_told = threading.Event()
+    source.exists("/behind", lambda _: is_all_told.set())
+    source.create("/behind")
+    assert is_all_told.wait(WAIT_S)
+    mirror.follow()
+    assert "/c/one stays" in capsys.readouterr().err
 
 
 def test_a_tree_is_not_copied_into_itself(nodes: tuple[Ensemble, Ensemble], clients: tuple[Client, Client], tmp_path: Path) -> None:
