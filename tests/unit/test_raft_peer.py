@@ -67,6 +67,22 @@ def test_who_is_linked_anew_hears_of_the_leader_without_a_tick() -> None:
     assert follower.ready() is None
 
 
+@pytest.mark.parametrize("is_sent", [False, True])
+def test_who_acknowledges_half_a_range_is_sent_all_of_it(is_sent: bool) -> None:
+    """An old copy that has gone on alone does so.  It must not end the leader, nor the next one."""
+    peer = new_leader()
+    if is_sent:
+        messages(peer)
+        peer.step(AppendReply(2, peer.epoch, False, 1, 0, 0, 1))
+    whole = peer.propose(4, b"batch")
+    if is_sent:
+        messages(peer)
+    peer.step(AppendReply(2, peer.epoch, False, 3, 0, 0, 0))
+    peer.peer_lost(2)
+    (append,) = [message for to, message in messages(peer) if to == 2]
+    assert (append.previous_index, append.ranges, peer.counted()[2]) == (1, (whole,), 0)
+
+
 def test_only_a_leader_proposes() -> None:
     peer = new_peer()
     with pytest.raises(NotLeader, match="follower"):

@@ -56,7 +56,7 @@ cdef class Leader:
     @cython.locals(progress=Progress)
     cpdef list take_answers(self)
 
-    @cython.locals(progress=Progress, is_sent=bint, is_news=bint, bytes_max="long long")
+    @cython.locals(progress=Progress, first=Range, is_sent=bint, is_news=bint, bytes_max="long long")
     cpdef pump(self, list outbox)
     cdef bint _may_send(self, Progress progress) except -1
 

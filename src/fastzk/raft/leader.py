@@ -234,6 +234,12 @@ class Leader:
                 if not ranges or self._log.epoch_at(progress.next_index - 1) is None:
                     self._fall_behind(progress)
                     break
+                first = ranges[0]
+                if first.first_index != progress.next_index:
+                    # What it has acknowledged ends inside a range: it is of another history.  It finds that out by the range.
+                    progress.forget()
+                    progress.probe(first.first_index)
+                    continue
                 self._send(other, progress, ranges, outbox)
                 is_sent = True
             is_news = not progress.is_probing and progress.sent_committed_index < self._log.committed_index
