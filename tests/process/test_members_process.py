@@ -5,6 +5,7 @@ Method: real nodes on a real disk, told by reconfig over both protocols.  Where 
 promised, and the tree is held against it (tests/support/ledger.py)."""
 
 import contextlib
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import BadArgumentsError, BadVersionError, NewConfigNoQuorumError, NoAuthError, UnimplementedError
 
 from fastzk import Client, errors
-from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, four_letter_word, wait_for
+from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, four_letter_word, free_ports, wait_for
 from support.clients import kazoo_client, native_client
 from support.command import fastzk
 from support.growing import CONFIG_PATH, SUPER, GrowingEnsemble
@@ -294,3 +295,57 @@ def test_a_node_that_stood_alone_is_given_an_address_and_grows(disk: Path) -> No
         with kazoo_client(second.zk_host, SESSION_S) as reader:
             reader.sync("/")
             assert reader.get("/kept")[0] == b"kept"
+
+
+def test_a_node_that_had_others_grows_again_at_another_address(disk: Path) -> None:
+    """Who joins meets its own number in the log, and beside it the leader's address of then."""
+    with GrowingEnsemble(1, disk) as ensemble:
+        (first,) = ensemble.nodes
+        second = ensemble.add()
+        with super_client(first) as admin:
+            admin.reconfig(ensemble.spec(second), None, None)
+            for number in range(5):  # so that the two memberships do not come in one message
+                admin.create(f"/large{number}", bytes(1_000_000))
+            admin.reconfig(None, "2", None)
+        ensemble.leave(second)
+        shutil.rmtree(second.home)
+        assert first.stop() == 0
+        ensemble.places[1] = host, port = first.zk[0], free_ports(1)[0]
+        first.command[first.command.index("--peers") + 1] = f"1={host}:{port}"
+        ensemble.restart(first)
+        assert "passed over" not in first.log_tail()
+        second = ensemble.add()
+        with super_client(first) as admin:
+            admin.reconfig(ensemble.spec(second), None, None)
+        ensemble.wait_all_serving()
+
+
+def test_a_copy_from_before_others_joined_ends_when_they_come_back(disk: Path) -> None:
+    """Its log is the longer one by then, so they elect nobody, and no leader could tell it."""
+    with GrowingEnsemble(1, disk) as ensemble:
+        (first,) = ensemble.nodes
+        assert first.stop() == 0
+        older = shutil.copytree(first.data_dir, first.home / "older", ignore=shutil.ignore_patterns("run"))
+        ensemble.restart(first)
+        others = [ensemble.add(), ensemble.add()]
+        with super_client(first) as admin:
+            admin.reconfig(",".join(map(ensemble.spec, others)), None, None)
+            admin.create("/of-all")
+        ensemble.wait_members([ensemble.spec(node) for node in ensemble.nodes], ensemble.nodes)
+        assert [node.stop() for node in (*others, first)] == [0, 0, 0]
+        shutil.rmtree(first.data_dir)
+        older.rename(first.data_dir)
+        ensemble.restart(first)
+        with super_client(first) as admin:
+            for number in range(100):
+                admin.create(f"/alone{number}")
+        for node in others:
+            node.start()
+        assert first.wait_end() == 2
+        assert "this data directory is a copy from before it" in first.log_tail()
+        shutil.rmtree(first.data_dir)
+        first.command[first.command.index("--peers") + 1] = others[1].command[others[1].command.index("--peers") + 1]
+        first.start()
+        ensemble.wait_all_serving()
+        with super_client(first) as reader:
+            assert sorted(reader.get_children("/")) == ["of-all", "zookeeper"]

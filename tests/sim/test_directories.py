@@ -16,7 +16,9 @@ from fastzk.node.engine.rejoin import Rejoining
 from fastzk.raft.messages import Append
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.founding import SoundState
+from fastzk.state.known_directories import CONFIRMED, MEMBERS_VERSION
 from fastzk.state.members import Members
+from fastzk.wire.ensemble import Present
 from support.world.node import Envelope, Host
 from support.world.tough_host import ToughHost
 from support.world.world import Simulation
@@ -272,6 +274,18 @@ def test_an_old_copy_from_its_days_alone_meets_the_leader_of_those_who_joined(la
     core.on_node_message(2, heartbeat)
     world.pass_s(0.1)
     assert (alone.core, core.is_vouching, core.peer.leader_id) == (core, False, 2)
+
+
+def test_a_node_that_decides_alone_ends_when_it_hears_of_later_members() -> None:
+    world = Divided()
+    world.reach()
+    alone = Host(world, 1, {1: world.nodes[1].config.peers[1]})
+    alone.start()
+    world.pass_s(1)
+    assert alone.core is not None
+    alone.core.on_node_message(2, Present("", "", 7, SoundState.SOUND, ((CONFIRMED, 1),)))  # as one that has failed to join
+    with pytest.raises(HistoriesDiffer, match="is a copy from before"):
+        alone.core.on_node_message(2, Present("", "", 7, SoundState.SOUND, ((CONFIRMED, 1), (MEMBERS_VERSION, 1))))
 
 
 def test_entries_of_one_index_and_epoch_that_are_not_the_same_are_told_apart() -> None:

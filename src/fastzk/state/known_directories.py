@@ -10,7 +10,8 @@ Rule: what one node says of itself no other passes on, so that no error outlives
             256 + n  the leader's: an entry that node n has had, and had not when it came back
             512 + n  the leader's: for so many milliseconds it has not heard node n, which may hear it
             1024     of a new one: the last entry of the backup that it begins with (state/founding.py)
-            1025     how large a tree it has memory for, and 1026 whether its disk is full (node/engine/agreed_room.py)"""
+            1025     how large a tree it has memory for, and 1026 whether its disk is full (node/engine/agreed_room.py)
+            1027     the version of the last members that it knows to be committed, unless that is 0"""
 
 from __future__ import annotations
 
@@ -23,6 +24,7 @@ from fastzk.state.members import Members
 CONFIRMED = LACKS = 256
 UNHEARD = 512
 BASE = 1024
+MEMBERS_VERSION = 1027
 
 
 @dataclass(slots=True)

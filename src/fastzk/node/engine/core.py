@@ -126,6 +126,8 @@ class NodeCore:
             housekeeping,
             self.worker_updates,
             self._peer_addresses,
+            self._logged_members,
+            self.history,
         )
         self.leader_duties = LeaderDuties(
             self._config,

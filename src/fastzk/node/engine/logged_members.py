@@ -39,6 +39,10 @@ class LoggedMembers:
         """The newest, whether committed or not."""
         return self._stack[-1][1]
 
+    def version_at(self, committed_index: int) -> int:
+        """Of the newest members that are known to be committed."""
+        return max([self.applied.version, *(members.version for index, members in self._stack if index <= committed_index)])
+
     def append(self, batch: Range) -> None:
         """The log has grown by a batch."""
         if batch.membership is not None:

@@ -1,7 +1,8 @@
 """Whom a node talks to: the members as its log has them, who was a member of late, and who says that it is one.
 
 Rule: a node that is no member yet, as far as it knows, talks to those of --peers, and for them --peers counts: while it takes over
-an old log it meets members as they once were, and must not lose its leader over an address of then.
+an old log it meets members as they once were, and must not lose its leader over an address of then.  It may meet its
+own number there, too: so until it is level, --peers also counts for each node that says the same of itself.
 Rule: a former member is kept for FORMER_MS, since it must hear that it is none any more; so is a node that we have heard of and
 that is no member as far as we know: we may be the ones who know too little."""
 
@@ -27,6 +28,8 @@ class PeerAddresses:
         self._nodes = nodes
         # Nodes that are no members as far as we know: (address, until when it is kept).
         self._others: dict[int, tuple[Address, int]] = {}
+        # Those for which --peers counts in spite of the log.
+        self._as_given: set[int] = set()
         _refuse_to_be_alone(config, logged_members.in_force)
         self._tell()
 
@@ -57,8 +60,14 @@ class PeerAddresses:
                 self._nodes.replace_directory(each.node_id, before, each.directory)
         self._tell()
 
-    def on_message(self, sender: int, text: str, now_ms: int) -> None:
+    def on_message(self, sender: int, text: str, now_ms: int, *, is_taking_over: bool) -> None:
         """A node says where it is reached; empty: nowhere.  Raises ProtocolError for what is no address."""
+        given = self._config.peers.get(sender)
+        agreeing = {sender} if given is not None and str(given) == text else set()
+        as_given = self._as_given - {sender} | agreeing if is_taking_over else set()
+        if as_given != self._as_given:
+            self._as_given = as_given
+            self._tell()
         if not text or sender in self._logged_members.in_force.addresses:
             return
         try:
@@ -83,7 +92,11 @@ class PeerAddresses:
         members = {node_id: address for node_id, address in in_force.items() if address != NOWHERE}
         # What the log says counts, unless we are no member yet; of a member that it does not know how to reach the option tells.
         is_member = self._config.node_id in in_force
-        given = {each: where for each, where in self._config.peers.items() if not is_member or in_force.get(each) == NOWHERE}
+        given = {
+            each: where
+            for each, where in self._config.peers.items()
+            if not is_member or in_force.get(each) == NOWHERE or each in self._as_given
+        }
         others = {node_id: address for node_id, (address, _) in self._others.items()}
         self._nodes.set_addresses({**others, **members, **given})
 

@@ -14,14 +14,16 @@ from fastzk.config import NodeConfig
 from fastzk.node.admin.zk_config_text import are_doors, client_address
 from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.housekeeping import Housekeeping
+from fastzk.node.engine.log_history import LogHistory
+from fastzk.node.engine.logged_members import LoggedMembers
 from fastzk.node.engine.peer_addresses import PeerAddresses
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.worker_updates import WorkerUpdates
-from fastzk.raft.peer import Peer
+from fastzk.raft.peer import HistoriesDiffer, Peer
 from fastzk.state.founding import SoundState
-from fastzk.state.known_directories import UNHEARD
+from fastzk.state.known_directories import MEMBERS_VERSION, UNHEARD
 from fastzk.wire.ensemble import Present
 
 
@@ -39,6 +41,8 @@ class Presence:
         housekeeping: Housekeeping,
         worker_updates: WorkerUpdates,
         peer_addresses: PeerAddresses,
+        logged_members: LoggedMembers,
+        history: LogHistory,
     ) -> None:
         self._node_id = config.node_id
         self._nodes, self._random = world.nodes, world.random
@@ -49,6 +53,8 @@ class Presence:
         self._housekeeping = housekeeping
         self._worker_updates = worker_updates
         self._peer_addresses = peer_addresses
+        self._logged_members = logged_members
+        self._history = history
         doors = client_address(config)
         self._doors, self._one_door = str(doors), str(doors.named or doors.zk or "")
         self._address = str(config.peers.get(config.node_id) or "")
@@ -64,11 +70,15 @@ class Presence:
             self._nodes.send(node_id, replace(present, client_address=self._one_door))
 
     def _own(self, doors: str) -> Present:
-        return self._rejoining.present(doors, self._address, self._silence.told, self._agreed_room.facts())
+        facts = dict(self._agreed_room.facts())
+        if version := self._logged_members.version_at(self._rejoining.confirmed_index):
+            facts[MEMBERS_VERSION] = version
+        return self._rejoining.present(doors, self._address, self._silence.told, facts)
 
     def on_message(self, sender: int, present: Present, now_ms: int) -> None:
-        """Another node tells what it is.  Raises what Rejoining.on_message() and PeerAddresses.on_message() do."""
+        """Another node tells what it is.  Raises HistoriesDiffer, and what on_message() of Rejoining and PeerAddresses do."""
         facts = dict(present.uids)
+        self._refuse_to_be_a_copy(sender, facts.get(MEMBERS_VERSION, 0))
         if are_doors(present.client_address) or sender in self._nodes.former():
             self._housekeeping.on_client_address(sender, present.client_address)
         self._agreed_room.on_message(sender, facts, now_ms)
@@ -77,4 +87,15 @@ class Presence:
             self._worker_updates.hear_silence(facts.get(UNHEARD + self._node_id, 0), now_ms)
         if present.state is SoundState.NEW and not self._rejoining.is_new:
             self.tell(sender)
-        self._peer_addresses.on_message(sender, present.address, now_ms)
+        is_taking_over = self._rejoining.is_taking_over(self._logged_members.in_force)
+        self._peer_addresses.on_message(sender, present.address, now_ms, is_taking_over=is_taking_over)
+
+    def _refuse_to_be_a_copy(self, sender: int, version: int) -> None:
+        """Nothing is committed without the disk of a node that decides alone: if later members are, this is not that disk."""
+        own = self._logged_members.in_force.version
+        # Until it knows its history a node hears other ensembles, too.
+        if version > own and self._history.checksum and self._peer.is_leading() and self._peer.quorum.voters == (self._node_id,):
+            raise HistoriesDiffer(
+                f"node {sender} knows of a change of members that this node, which decides alone, does not have (version "
+                f"{version:#x}, here {own:#x}): this data directory is a copy from before it"
+            )

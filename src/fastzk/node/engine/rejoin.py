@@ -66,6 +66,15 @@ class Rejoining:
     def is_sound(self) -> bool:
         return self.soundness.is_sound
 
+    @property
+    def confirmed_index(self) -> int:
+        """The last entry that is committed and on our disk."""
+        return self._confirmed_index
+
+    def is_taking_over(self, members: Members) -> bool:
+        """Whether this directory came empty and is not level yet: a member of its number that its log names is another one."""
+        return not self.is_sound and members.directories.get(self._node_id) != self._uid
+
     def present(
         self, client_address: str, address: str, unheard: Mapping[int, int], more: Mapping[int, int] = MappingProxyType({})
     ) -> Present:
