@@ -6,7 +6,6 @@ grammar of java.util.Properties line by line; each kind of mistake, and what the
 import codecs
 import contextlib
 import io
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -353,6 +352,7 @@ def test_variables_of_bitnami_s_image() -> None:
         ("DigestAuthenticationProvider.digestAlg=MD5", "'MD5' is none of SHA1"),
         ("DigestAuthenticationProvider.superDigest=hush", "expected one line such as"),
         ("secureClientPort=2281\nssl.keyStore.location=/k.jks", "is JKS, and must be PEM or PKCS12"),
+        ("secureClientPort=2281\nssl.trustStore.location=/ca.crt", "does not tell its type: add ssl.trustStore.type=PEM"),
         (
             "secureClientPort=1\nssl.keyStore.passwordPath=/k\nssl.trustStore.location=/t.p12\nssl.trustStore.passwordPath=/t",
             "ssl.trustStore.passwordPath: is another file than ssl.keyStore.passwordPath, and both stores",
@@ -450,34 +450,6 @@ def test_options_win_over_the_file(tmp_path: Path) -> None:
     assert (config.node_id, config.zk, config.native) == (7, Address("127.0.0.1", 2199), Address("127.0.0.1", 2299))
     assert (config.is_reconfig_enabled, config.tick_time_ms) == (True, 2500)
     assert parse_arguments(["--id", "8", "--config", str(file)]).node_id == 8
-
-
-def test_data_that_zookeeper_has_left_is_not_passed_over(tmp_path: Path) -> None:
-    file = tmp_path / "zoo.cfg"
-    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n")
-    (tmp_path / "version-2").mkdir()
-    parse_arguments([str(file)])
-    (tmp_path / "version-2" / "snapshot.0").touch()
-    with pytest.raises(ConfigError, match=r"version-2: holds ZooKeeper's data"):
-        parse_arguments([str(file)])
-    assert parse_arguments([str(file)], is_import=True).data_dir == tmp_path / "fastzk"
-    parse_arguments([str(file), "--data-dir", str(tmp_path / "other")])
-    (tmp_path / "fastzk").mkdir()
-    parse_arguments([str(file)])
-
-
-def test_what_zookeeper_has_written_since_is_not_passed_over_either(tmp_path: Path) -> None:
-    """After a move and the way back fastzk's tree is the older one."""
-    file, theirs, own = tmp_path / "zoo.cfg", tmp_path / "version-2" / "log.1", tmp_path / "fastzk" / "log" / "log.1"
-    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n")
-    for path, written_s in ((theirs, 1000), (own, 2000)):
-        path.parent.mkdir(parents=True)
-        path.touch()
-        os.utime(path, (written_s, written_s))
-    parse_arguments([str(file)])
-    os.utime(theirs, (3000, 3000))
-    with pytest.raises(ConfigError, match=r"version-2: ZooKeeper has written there after fastzk"):
-        parse_arguments([str(file)])
 
 
 def test_check_says_all_and_starts_nothing(

@@ -3,8 +3,8 @@
 The grammar is that of java.util.Properties, which ZooKeeper reads its file with: `key=value`, `key: value` or `key value`; lines
 go on behind a backslash; the last one of a key counts.  Files are asked for through `read`; only load() opens them.
 
-Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where ZooKeeper has left
-data and we have none, the node does not start: clients would find an empty tree."""
+Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where that has no data and
+dataDir has, ZooKeeper's or ours, the node does not start: clients would find an empty tree."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from fastzk.node.process.zoo_keys import meant, row_of
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.node.process.zoo_variables import are_given, number_of, settings_of_variables
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, read_super_digest
+from fastzk.storage.data_directory import IDENTITY_NAME
 from fastzk.text_files import text_of
 
 # The bytes of a file; None when there is none.
@@ -73,8 +74,17 @@ def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: b
     Raises ConfigError."""
     found = read_zoo_cfg(path, _read, node_id, os.environ)
     if found.data_dir and not (data_dir or is_import):
+        found.remarks += _left_by_fastzk(Path(found.data_dir))
         found.remarks += _left_by_zookeeper(Path(found.data_dir), path, Fate.MISSING if is_check else Fate.REFUSED)
     return found
+
+
+def _left_by_fastzk(data_dir: Path) -> Iterator[Remark]:
+    """By a node whose --data-dir was what is dataDir now."""
+    above = data_dir.parent
+    if os.path.isfile(above / IDENTITY_NAME) and not os.path.exists(data_dir):
+        text = f"{above}: is a data directory of fastzk itself, and by this file a new one would begin in {data_dir}"
+        yield Remark(Fate.REFUSED, f"{text}. Add --data-dir {above} to go on with it, or move all but myid there")
 
 
 def _left_by_zookeeper(data_dir: Path, path: str, if_new: Fate) -> Iterator[Remark]:
@@ -421,12 +431,11 @@ class _Reader:
                 setting = self._settings.get(f"{prefix}{name}")
                 if setting is None or not setting.value:  # ZooKeeper, too, takes an empty one for none
                     continue
-                kind = self._kind(f"{prefix}{name.partition('.')[0]}")
+                store = f"{prefix}{name.partition('.')[0]}"
+                kind = self._kind(store)
                 former = said.setdefault(end, setting)
                 if name.endswith("location") and kind not in ("PEM", *_PKCS12):
-                    path = setting.value
-                    how = f"`keytool -importkeystore -srckeystore {path} -destkeystore {path}.p12 -deststoretype PKCS12` makes that"
-                    self._refuse(setting, f"is {kind or 'of no type'}, and must be PEM or PKCS12: {how}")
+                    self._refuse(setting, self._why_unread(store, kind, setting.value))
                 elif former is setting and (name != "trustStore.passwordPath" or kind in _PKCS12):
                     self._say(f"{option}-{end}", setting.value, setting.key)
                 elif former.value != setting.value and kind in _PKCS12:
@@ -438,6 +447,12 @@ class _Reader:
                 self._say("--tls-client-auth", _one_of(asked.value.lower(), ("none", "want", "need")), asked.key)
             except ConfigError as error:
                 self._refuse(asked, str(error))
+
+    def _why_unread(self, store: str, kind: str, path: str) -> str:
+        if not self._value(f"{store}.type") and kind not in ("JKS", "BCFKS"):
+            return f"has a name that does not tell its type: add {store}.type=PEM, or PKCS12 if it is that"
+        how = f"`keytool -importkeystore -srckeystore {path} -destkeystore {path}.p12 -deststoretype PKCS12` makes that"
+        return f"is {kind}, and must be PEM or PKCS12: {how}"
 
     def _kind(self, store: str) -> str:
         """The type of a store, as it is said or as the file's name ends."""

@@ -1,0 +1,48 @@
+"""Goal: a node that begins with a zoo.cfg does not show clients an empty or older tree beside data that is in its dataDir.
+
+Method: directories as ZooKeeper and fastzk leave them, and the options that come of the file.  No node is started."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from fastzk.config import ConfigError
+from fastzk.node.main import parse_arguments
+from support.stored import make_directory
+
+
+def test_data_that_zookeeper_has_left_is_not_passed_over(tmp_path: Path) -> None:
+    file = tmp_path / "zoo.cfg"
+    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n")
+    (tmp_path / "version-2").mkdir()
+    parse_arguments([str(file)])
+    (tmp_path / "version-2" / "snapshot.0").touch()
+    with pytest.raises(ConfigError, match=r"version-2: holds ZooKeeper's data"):
+        parse_arguments([str(file)])
+    assert parse_arguments([str(file)], is_import=True).data_dir == tmp_path / "fastzk"
+    parse_arguments([str(file), "--data-dir", str(tmp_path / "other")])
+    (tmp_path / "fastzk").mkdir()
+    parse_arguments([str(file)])
+
+
+def test_what_zookeeper_has_written_since_is_not_passed_over_either(tmp_path: Path) -> None:
+    """After a move and the way back fastzk's tree is the older one."""
+    file, theirs, own = tmp_path / "zoo.cfg", tmp_path / "version-2" / "log.1", tmp_path / "fastzk" / "log" / "log.1"
+    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n")
+    for path, written_s in ((theirs, 1000), (own, 2000)):
+        path.parent.mkdir(parents=True)
+        path.touch()
+        os.utime(path, (written_s, written_s))
+    parse_arguments([str(file)])
+    os.utime(theirs, (3000, 3000))
+    with pytest.raises(ConfigError, match=r"version-2: ZooKeeper has written there after fastzk"):
+        parse_arguments([str(file)])
+
+
+def test_nor_is_the_data_of_a_node_that_ran_there_by_options(tmp_path: Path) -> None:
+    file, own = tmp_path / "zoo.cfg", make_directory(tmp_path / "data")
+    file.write_text(f"dataDir={own}\nclientPort=2181\n")
+    with pytest.raises(ConfigError, match=f"{own}: is a data directory of fastzk itself"):
+        parse_arguments([str(file)])
+    assert parse_arguments([str(file), "--data-dir", str(own)]).data_dir == own
