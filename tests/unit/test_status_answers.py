@@ -64,6 +64,20 @@ def test_who_neither_serves_nor_says_why_after_an_upgrade_may_be_too_old(envi: s
     assert (f"No reason is given by {old}: is it of a former version?" in said) == is_suspect
 
 
+@pytest.mark.parametrize(
+    ("version", "mntr", "is_said"),
+    [
+        ("3.9.5-fastzk-0.1.0", "mntr is not executed because it is not in the whitelist.\n", True),
+        ("3.9.5-fastzk-0.1.0", "zk_upgrade_open\t0\n", False),
+        ("3.9.5", "", False),
+    ],
+)
+def test_it_is_said_when_a_node_may_not_tell_its_troubles(version: str, mntr: str, is_said: bool) -> None:
+    with answering({"srvr": SRVR.format(mode="leader").replace("3.9.5", version), "mntr": mntr}) as node:
+        ended = CliRunner().invoke(cli, ["status", node], catch_exceptions=False, standalone_mode=False)
+    assert (ended.return_value, f"`mntr` is not answered by {node}" in ended.stderr) == (0, is_said)
+
+
 @pytest.mark.parametrize("is_ended", [0, 1])
 def test_a_former_version_that_serves_is_well_only_while_the_upgrade_is_open(is_ended: int) -> None:
     srvr = SRVR.replace("3.9.5", "3.9.5-fastzk-0.1.0")

@@ -59,6 +59,7 @@ class Node(NamedTuple):
     is_tls_refused: bool = False  # it can make no new connection to some node
     has_unused_files: bool = False  # of TLS: it goes on with those from before, and a restart would not
     leader_id: int = 0  # of one that leads: its own number, if it tells
+    is_mntr_off: bool = False  # a node of fastzk that does not answer it: nothing is known of upgrade, disk and TLS
 
 
 @click.command()
@@ -263,6 +264,7 @@ def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
     said = _said(tls, address, b"mntr", "\t")
     return node._replace(
+        is_mntr_off=not said,
         upgrade=_upgrade_of(said),
         is_disk_full=said.get("zk_disk_full") == "1",
         is_tree_closed=said.get("zk_tree_closed") == "1",
@@ -342,6 +344,11 @@ def _tell(connection: Connection, nodes: Sequence[Node]) -> None:
 
 
 def _tell_troubles(nodes: Sequence[Node]) -> None:
+    if mute := ", ".join(node.node for node in nodes if node.is_mntr_off):
+        unknown = "a full or stalled disk, refused certificates or an open upgrade would not show"
+        click.echo(
+            f"fastzk: `mntr` is not answered by {mute}, so {unknown}: add it to 4lw.commands.whitelist or --4lw-whitelist", err=True
+        )
     if rivals := _rivals(nodes):
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
@@ -361,7 +368,8 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
     if left := ", ".join(_left_behind(nodes)):
         click.echo(f"\nThe upgrade is ended, and a former version runs at {left}: it gets no more writes until it is upgraded.")
     if _is_upgrade_open(nodes):
-        click.echo("\nAn upgrade is open: each node can go back to the former version, until `fastzk finalize` ends it.")
+        back = "each node whose data directory is of the former version can go back to that"
+        click.echo(f"\nAn upgrade is open: {back}, until `fastzk finalize` ends it.")
         if former := [node.node for node in nodes if node.upgrade == FORMER]:
             click.echo(f"Still of the former version: {', '.join(former)}")
 
