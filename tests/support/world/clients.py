@@ -331,7 +331,7 @@ class Client:
             self.ask(SYNC, path, frames.packed(path))
         elif chance < 0.84:
             self.ask(SET_ACL, path, frames.set_acl(path))
-        elif chance < 0.86 and self.world.draw.big_data:
+        elif chance < 0.84 + self.world.draw.big_share and self.world.draw.big_data:
             self.ask(SET_DATA, path, frames.set_data(path, self._data() + bytes(self.world.draw.big_data), -1))
         else:
             self.ask(MULTI, path, frames.multi([self._part() for _ in range(random.randrange(1, 5))]))

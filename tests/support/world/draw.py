@@ -144,6 +144,7 @@ class Draw:
     heard_late: float = 0.0
     moved: float = 0.0
     written_over: float = 0.0
+    big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
@@ -293,6 +294,7 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
     if drawn.written_over:
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 12_000
         drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
+        drawn.big_share = 0.14  # such data ends in zeros, as a sector does that was not written
     if drawn.hurried:
         # Clients write again so soon that blocks wait for them, between faults that are over in a moment.
         drawn.network.delay_us, drawn.sync_us, drawn.outage_us, drawn.peer_limits = 100, 500, 50_000, Limits()
