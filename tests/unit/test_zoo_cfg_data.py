@@ -40,8 +40,11 @@ def test_what_zookeeper_has_written_since_is_not_passed_over_either(tmp_path: Pa
         parse_arguments([str(file)])
 
 
-def test_nor_is_the_data_of_a_node_that_ran_there_by_options(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_made", [False, True])
+def test_nor_is_the_data_of_a_node_that_ran_there_by_options(tmp_path: Path, is_made: bool) -> None:
     file, own = tmp_path / "zoo.cfg", make_directory(tmp_path / "data")
+    if is_made:  # by somebody who has yet to move anything there
+        (own / "fastzk").mkdir()
     file.write_text(f"dataDir={own}\nclientPort=2181\n")
     with pytest.raises(ConfigError, match=f"{own}: is a data directory of fastzk itself"):
         parse_arguments([str(file)])

@@ -82,7 +82,7 @@ def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: b
 def _left_by_fastzk(data_dir: Path) -> Iterator[Remark]:
     """By a node whose --data-dir was what is dataDir now."""
     above = data_dir.parent
-    if os.path.isfile(above / IDENTITY_NAME) and not os.path.exists(data_dir):
+    if os.path.isfile(above / IDENTITY_NAME) and not os.path.isfile(data_dir / IDENTITY_NAME):
         text = f"{above}: is a data directory of fastzk itself, and by this file a new one would begin in {data_dir}"
         yield Remark(Fate.REFUSED, f"{text}. Add --data-dir {above} to go on with it, or move all but myid there")
 
