@@ -1,7 +1,8 @@
-"""Goal: a Ctrl-C is heard whenever it comes, also where Python would drop it.
+"""Goal: a Ctrl-C, SIGTERM or SIGHUP is heard whenever it comes, also where Python would drop it or sleep through it.
 
 Method: a program of its own, which says KeyboardInterrupt while an object goes, and then waits for longer than this test does."""
 
+import signal
 import subprocess
 import sys
 
@@ -32,6 +33,37 @@ def test_an_interrupt_while_an_object_goes_is_heard_a_moment_later() -> None:
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, timeout=30, check=True)
     assert done.stdout.split("\n") == ["goes on", "heard", ""]
     assert done.stderr == ""
+
+
+UNHEARD = """
+import signal, sys, threading
+from fastzk.cli.interrupts import end_on_signals, keep_interrupts
+
+class Going:
+    def __del__(self):
+        signal.raise_signal(number)
+
+number = int(sys.argv[1])
+signal.signal(signal.SIGINT, signal.default_int_handler)
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+keep_interrupts()
+end_on_signals()
+try:
+    {when}
+    threading.Event().wait(60)
+except KeyboardInterrupt:
+    sys.exit(130)
+"""
+# The same comes of one that the main thread gets just before it waits, but that moment cannot be hit at will.
+TO_ANOTHER_THREAD = "threading.Timer(0.05, signal.raise_signal, [number]).start()"
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
+@pytest.mark.parametrize("when", ["Going()", TO_ANOTHER_THREAD], ids=["while an object goes", "to another thread"])
+def test_a_signal_ends_a_wait_wherever_it_has_come(when: str, number: int) -> None:
+    program = UNHEARD.format(when=when)
+    done = subprocess.run([sys.executable, "-c", program, str(int(number))], capture_output=True, timeout=10, check=False)
+    assert (done.returncode, done.stderr) == (128 + number, b"")
 
 
 WHILE_IT_IMPORTS = """

@@ -13,12 +13,10 @@ Exit codes, besides those of a command that `lock`, `elect` and `queue pop` run:
     130   Ctrl-C"""
 
 import os
-import signal
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from types import FrameType
-from typing import Any, NoReturn, TypeVar
+from typing import Any, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -45,7 +43,7 @@ from fastzk.cli import (
 from fastzk.cli.connection import CONNECT_S_MAX, Connection, check_input, told
 from fastzk.cli.contexts import read_contexts
 from fastzk.cli.habits import Commands, explain
-from fastzk.cli.interrupts import INTERRUPTED
+from fastzk.cli.interrupts import INTERRUPTED, end_on_signals
 from fastzk.cli.places import (
     AUTH_VARIABLE,
     SCHEME,
@@ -324,9 +322,7 @@ def run() -> int:
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:  # closed from the begin: what is said there goes nowhere, and not into the other one
             setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115  # to the end
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is signal.SIG_DFL:
-            signal.signal(number, _on_end)
+    end_on_signals()
     code = completion.answer(cli) if completion.VARIABLE in os.environ else _run_command()
     try:
         sys.stdout.flush()
@@ -335,11 +331,6 @@ def run() -> int:
         sys.stdout = None
         return code or 1
     return code
-
-
-def _on_end(number: int, frame: FrameType | None) -> NoReturn:
-    # The session is closed on the way, so that nobody waits for its end: others may stand behind it in a queue for a lock.
-    raise SystemExit(128 + number)
 
 
 def _run_command() -> int:
