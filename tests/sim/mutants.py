@@ -54,8 +54,8 @@ MUTANTS = (
         0,
         "acknowledges what is not synced",
         "follower.py",
-        "index = min(max(self._matched_index, self._log.committed_index), self._log.synced_index)",
-        "index = max(self._matched_index, self._log.committed_index)",
+        "index = min(self._matched_index, self._log.synced_index)",
+        "index = self._matched_index",
         row="1, 2",
     ),
     Mutant(

@@ -30,8 +30,8 @@ ANIMALS = (
         "acks what is not synced",
         "a follower vouches for what its log thread still writes",
         "fastzk/raft/follower.py",
-        "index = min(max(self._matched_index, self._log.committed_index), self._log.synced_index)",
-        "index = max(self._matched_index, self._log.committed_index)",
+        "index = min(self._matched_index, self._log.synced_index)",
+        "index = self._matched_index",
     ),
     Animal(
         2,

@@ -10,6 +10,7 @@ import pytest
 from fastzk.raft.peer import (
     Append,
     AppendReply,
+    HistoriesDiffer,
     Membership,
     Peer,
     Range,
@@ -184,3 +185,43 @@ def test_a_follower_that_comes_back_does_not_name_all_that_it_had_committed() ->
     assert peer.take_answers() == []
     peer.step(answer(3, 2, probes[3]))
     assert peer.take_answers() == [(3, 7, 2)]
+
+
+# --- an old copy that has committed entries of its own
+
+SHARED, ITS_OWN = Range(1, 1, 1, 1 << 32, b"shared"), Range(2, 3, 2, 2 << 32, b"its own")
+
+
+def old_copy(snapshot_index: int = 0) -> Peer:
+    """It has entries 1 to 3 applied, and a snapshot of some."""
+    disk = RangeDisk()
+    disk.order(None, (SHARED, ITS_OWN), 0)
+    disk.begin_sync()
+    disk.end_sync()
+    disk.compact(snapshot_index)
+    return Peer(1, Membership((1, 2, 3)), log=disk, epoch=2, vote=1, random=Random(1), applied_index=3)
+
+
+@pytest.mark.parametrize("snapshot_index", [0, 3])
+def test_what_only_a_follower_knows_as_committed_is_not_acknowledged(snapshot_index: int) -> None:
+    peer = old_copy(snapshot_index)
+    peer.step(Append(2, 3, 1, 1, (), 1, 1))
+    ((_, reply),) = messages(peer)
+    assert (reply.is_rejected, reply.index, peer.reply_ahead().index) == (False, 1, 1)
+
+
+def test_what_both_know_as_committed_is_not_sent_again() -> None:
+    peer = old_copy(3)
+    peer.step(Append(2, 3, 1, 1, (), 9, 1))
+    ((_, reply),) = messages(peer)
+    assert (reply.is_rejected, reply.index) == (False, 3)
+
+
+@pytest.mark.parametrize(
+    ("snapshot_index", "last_index", "own"),
+    [(0, 3, "epoch 0x2"), (0, 5, "epoch 0x2"), (3, 2, "an earlier one"), (3, 5, "an earlier one")],
+)
+def test_a_range_in_the_place_of_what_it_has_committed_ends_it(snapshot_index: int, last_index: int, own: str) -> None:
+    peer = old_copy(snapshot_index)
+    with pytest.raises(HistoriesDiffer, match=f"of epoch 0x3. On this node it is of {own}.*Nothing was cut"):
+        peer.step(Append(2, 3, 1, 1, (Range(2, last_index, 3, 3 << 32, b"the others'"),), 1, 1))

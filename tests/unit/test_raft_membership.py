@@ -264,10 +264,9 @@ def test_a_log_that_begins_behind_a_snapshot() -> None:
     disk.install(start)
     peer = Peer(1, start.membership, log=disk, epoch=4, vote=None, random=Random(1))
     assert (peer.last_index, peer.last_epoch, peer.committed_index, peer.applied_index) == (10, 3, 10, 10)
-    peer.step(Append(2, 4, 5, 2, (), 7, 1))
-    ready = peer.ready()
-    assert ready is not None
-    assert ready.messages == ((2, AppendReply(1, 4, False, 10, 0, 0, 1)),), "the leader goes on from the snapshot"
+    for committed_index, index in ((7, 7), (12, 10)):  # the leader goes on from the snapshot, once it knows as much to be committed
+        peer.step(Append(2, 4, 5, 2, (), committed_index, 1))
+        assert peer.ready().messages == ((2, AppendReply(1, 4, False, index, 0, 0, 1)),)
 
 
 def test_a_leader_older_than_the_snapshot_hears_that_its_epoch_is_over() -> None:

@@ -46,7 +46,9 @@ class Follower:
         if message.ranges:
             last = message.ranges[-1]
             matched_index = last.last_index
-        self._matched_index = max(self._matched_index, matched_index)
+        # What both know to be committed they share: behind a snapshot the leader goes on from there.  What only this node knows
+        # to be may be of another history, and the leader would commit its own by our word.
+        self._matched_index = max(self._matched_index, matched_index, min(message.committed_index, self._log.committed_index))
         self._log.commit(min(message.committed_index, matched_index))
         return None
 
@@ -67,14 +69,12 @@ class Follower:
 
     def reply(self, epoch: int, is_sound: bool, is_patient: bool) -> AppendReply:
         """The acknowledgement that is due."""
-        # What is committed is in the leader's log, too: behind a snapshot the leader goes on from there.
-        index = min(max(self._matched_index, self._log.committed_index), self._log.synced_index)
+        index = min(self._matched_index, self._log.synced_index)
         return make_reply(self._node_id, epoch, False, index, 0, 0, self._heard_probe, is_sound, is_patient, 0)
 
     def reply_ahead(self, epoch: int, is_sound: bool, is_patient: bool) -> AppendReply:
         """The same for when the disk has more: its index is how far that may go, and the disk says how far it goes."""
-        index = max(self._matched_index, self._log.committed_index)
-        return make_reply(self._node_id, epoch, False, index, 0, 0, self._heard_probe, is_sound, is_patient, 0)
+        return make_reply(self._node_id, epoch, False, self._matched_index, 0, 0, self._heard_probe, is_sound, is_patient, 0)
 
     def _refusal(self, message: Append, is_sound: bool) -> AppendReply:
         """Says where the two logs may still agree."""
@@ -87,7 +87,11 @@ class Follower:
         found = self._log.epoch_at(index)
         if index > self._log.committed_index:
             return found == epoch
-        if found is not None and found != epoch:
+        if found is None:
+            # A snapshot has replaced it.  Only the last epoch of that is known, and none before is higher (Z1).
+            if epoch > (self._log.epoch_at(self._log.first_index - 1) or 0):
+                raise self._difference(message, index, epoch)
+        elif found != epoch:
             raise self._difference(message, index, epoch)
         return True
 
@@ -101,7 +105,7 @@ class Follower:
             if not is_taken:
                 if self._log.epoch_at(entries.last_index) == entries.epoch:
                     continue
-                if entries.first_index <= self._floor_index:
+                if entries.first_index <= max(self._floor_index, self._log.committed_index):
                     raise self._difference(message, entries.first_index, entries.epoch)
                 self._log.truncate(entries.first_index - 1)
             self._log.append(entries)
@@ -111,8 +115,9 @@ class Follower:
     def _difference(self, message: Append, index: int, epoch: int) -> HistoriesDiffer:
         """The leader has something else where this log is committed.  This may be the last copy of it."""
         committed_index = max(self._floor_index, self._log.committed_index)
-        found = self._log.epoch_at(index) or 0
+        found = self._log.epoch_at(index)
+        own = "an earlier one" if found is None else f"epoch {found:#x}"
         return HistoriesDiffer(
             f"node {message.sender}, which leads epoch {message.epoch:#x}, has entry {index} of epoch {epoch:#x}. On this node it "
-            f"is of epoch {found:#x}, and the log is committed up to entry {committed_index} and ends at {self._log.last_index}"
+            f"is of {own}, and the log is committed up to entry {committed_index} and ends at {self._log.last_index}"
         )
