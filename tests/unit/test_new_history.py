@@ -262,6 +262,49 @@ def test_recover_keeps_what_stands_before_the_damage_of_a_node_that_is_alone(
     assert [(each.node_id, each.role) for each in state.members.members] == [(NODE_ID, "voter")]
 
 
+@pytest.mark.parametrize("names", [("identity",), ("members",), ("identity", "members")], ids="+".join)
+@pytest.mark.parametrize("content", [None, b"", b"\0" * 60], ids=["missing", "empty", "zeros"])
+def test_recover_keeps_all_of_a_node_that_has_lost_who_it_is(
+    old: Path, capsys: pytest.CaptureFixture[str], names: tuple[str, ...], content: bytes | None
+) -> None:
+    (old / "former.1").mkdir()
+    for name in names:
+        (old / name).unlink() if content is None else (old / name).write_bytes(content)
+    with pytest.raises(IdentityError, match=f"{names[0]}: .*`fastzk-node recover`"):
+        DataDirectory.claim(str(old), NODE_ID)
+    assert recover_command(["--data-dir", str(old), "--yes"]) == 0
+    assert f"LOST          {' and '.join(names)}: " in capsys.readouterr().out
+    state = read_state(str(old))
+    assert (state.node_id, state.lost, there(state, "/last")) == (NODE_ID, (), True)
+    started(old, NODE_ID, state.members)
+
+
+def test_without_its_identity_a_directory_is_recovered_wherever_the_power_goes(tmp_path: Path) -> None:
+    for operation in range(1, 100):
+        path = make_directory(tmp_path / str(operation))
+        (path / "identity").unlink()
+        log = (path / "log" / "log.0000000000000001").read_bytes()
+        with pytest.MonkeyPatch.context() as patch, suppress(Killed):
+            renames = kill_at(patch, operation)
+            recover_command(["--data-dir", str(path), "--yes"])
+        assert recover_command(["--data-dir", str(path), "--yes"]) == 0
+        assert there(read_state(str(path)), "/last")
+        assert (path / "former.1" / "log" / "log.0000000000000001").read_bytes() == log, operation
+        if renames() < operation:
+            break
+    assert operation > 8
+
+
+def test_files_of_two_directories_or_of_a_later_version_do_not_stand_in_for_an_identity(old: Path, tmp_path: Path) -> None:
+    (old / "identity").write_bytes(b"fastzk 9 and more\n")
+    with pytest.raises(IdentityError, match="this version is too old"):
+        recover_command(["--data-dir", str(old), "--yes"])
+    (old / "identity").unlink()
+    (make_directory(tmp_path / "other") / "rules").replace(old / "rules")
+    with pytest.raises(IdentityError, match="neither empty nor a data directory"):
+        recover_command(["--data-dir", str(old), "--yes"])
+
+
 def test_a_recover_that_is_interrupted_does_not_say_that_it_is_done(
     old: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -64,6 +64,21 @@ def checksum(head: bytes, text: bytes) -> bytes:
     return b"%016x" % xxhash.xxh3_64_intdigest(head + b"\n" + text)
 
 
+def owner_of(disk: Disk, path: str) -> tuple[int, int] | None:
+    """The node and the uid of the directory that such a file is of; None if it is missing or not right."""
+    try:
+        data = read_file(disk, path) if disk.exists(path) else b""
+    except TextDamaged:
+        return None
+    match = _right_line(data)
+    return (int(match[4]), int(match[5], 16)) if match else None
+
+
+def _right_line(data: bytes) -> re.Match[bytes] | None:
+    match = _LINE.match(data)
+    return match if match and checksum(match[1], data[match.end() :]) == match[6] else None
+
+
 class CheckedText:
     """DATA/<kind>, of one data directory.  A failed save ends the process."""
 
@@ -80,8 +95,8 @@ class CheckedText:
         if not self._disk.exists(self.path):
             return None
         data = read_file(self._disk, self.path)
-        match = _LINE.match(data)
-        if match is None or checksum(match[1], data[match.end() :]) != match[6]:
+        match = _right_line(data)
+        if match is None:
             raise TextDamaged(self.path, "was changed since it was written: its checksum is not right")
         kind, version, node_id, uid = match[2].decode(), int(match[3]), int(match[4]), int(match[5], 16)
         if kind != self._kind:

@@ -28,9 +28,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 
 from fastzk._core.apply.machine import RULES
-from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, read_file, replace_file
+from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, owner_of, read_file, replace_file
 from fastzk.storage.disk import DIRECTORY_MODE, FILE_MODE, Disk, RealDisk
-from fastzk.storage.history import HistoryFile
+from fastzk.storage.history import HISTORY_NAME, HistoryFile
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
@@ -43,11 +43,12 @@ MEMBERS_NAME = "members"
 RULES_NAME = "rules"
 SNAPSHOTS_NAME = "snapshots"
 NEXT_NAME = "next"  # what is made to take the place of all that is there (storage/new_history.py)
+FORMER_NAME = re.compile(r"former\.(\d{1,9})")  # what was there then
 # What may be in a directory that has no identity yet: our own unfinished beginnings, and what mkfs leaves.
 _WRITTEN = (VOTE_NAME, IDENTITY_NAME, SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME)
 _BEGINNINGS = {LOCK_NAME, LOG_NAME, *_WRITTEN, *(name + NEW_SUFFIX for name in _WRITTEN), "lost+found"}
 # What is there only after the identity was.
-_LATER = {"history", SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
+_LATER = {HISTORY_NAME, SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
 _LINE = re.compile(rb"(fastzk [23] node (\d{1,9}) uid ([0-9a-f]{16})) check ([0-9a-f]{16})\n")
 _LINE_1 = re.compile(rb"fastzk 1 node (\d{1,9}) of (\d{1,3}(?:,\d{1,3})*) uid ([0-9a-f]{16})\n")
 _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
@@ -127,10 +128,10 @@ def claimed(path: str) -> Iterator[None]:
     Raises IdentityError."""
     there = set(os.listdir(path)) if os.path.isdir(path) else set()
     strange = there - {LOCK_NAME, "lost+found"}
-    if strange and not there & {IDENTITY_NAME, NEXT_NAME}:
-        raise IdentityError(_STRANGE.format(path, min(strange)))
     user, group = os.geteuid(), os.getegid()
     try:
+        if strange and not there & {IDENTITY_NAME, NEXT_NAME} and _named_by_others(RealDisk(), path) is None:
+            raise IdentityError(_STRANGE.format(path, min(strange)))
         if user == 0 and os.path.isdir(path):
             owner = os.stat(path)
             os.setegid(owner.st_gid)
@@ -153,20 +154,41 @@ def new_uid() -> int:
     return int.from_bytes(os.urandom(8), "little") or 1
 
 
-def whose(disk: Disk, path: str) -> tuple[int, int]:
-    """The node whose data a directory holds, and the directory's uid.  Raises IdentityError or OSError."""
+def whose(disk: Disk, path: str) -> tuple[int, int, bool]:
+    """The node whose data a directory holds, the directory's uid, and whether its identity says so: where that is lost, its other
+    files do.  For who reads it; no node starts by them.  Raises IdentityError or OSError."""
     file = f"{path}/{IDENTITY_NAME}"
-    if not disk.exists(file):
-        if disk.exists(f"{path}/{NEXT_NAME}"):
-            raise IdentityError(_CUT_SHORT.format(path))
-        raise IdentityError(f"{path}: is no data directory of fastzk: it has no {IDENTITY_NAME}")
+    is_there = disk.exists(file)
     try:
-        match = _LINE.fullmatch(read_file(disk, file))
-    except TextDamaged as damaged:
-        raise IdentityError(str(damaged)) from damaged
-    if match is None or checksum(match[1], b"") != match[4]:
+        line = read_file(disk, file) if is_there else b""
+    except TextDamaged:
+        line = b""
+    match = _LINE.fullmatch(line)
+    if match and checksum(match[1], b"") == match[4]:
+        return int(match[2]), int(match[3], 16), True
+    _refuse_newer(path, line)
+    is_replaced = not is_there and disk.exists(f"{path}/{NEXT_NAME}/{IDENTITY_NAME}")  # its files may be of two directories
+    if not is_replaced and (owner := _named_by_others(disk, path)):
+        return *owner, False
+    if is_there:
         raise IdentityError(f"{file}: is not right, or of a format that this version does not know; a start of the node says which")
-    return int(match[2]), int(match[3], 16)
+    if disk.exists(f"{path}/{NEXT_NAME}"):
+        raise IdentityError(_CUT_SHORT.format(path))
+    raise IdentityError(f"{path}: is no data directory of fastzk: it has no {IDENTITY_NAME}")
+
+
+def _named_by_others(disk: Disk, path: str) -> tuple[int, int] | None:
+    """The node and the uid that all right files beside the identity agree on."""
+    owners = {owner_of(disk, f"{path}/{name}") for name in (SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME, HISTORY_NAME)} - {None}
+    return owners.pop() if len(owners) == 1 else None
+
+
+def _refuse_newer(path: str, identity: bytes) -> None:
+    version = _VERSION.match(identity)
+    if version and int(version[1]) > STAMPED_FORMAT:
+        raise IdentityError(
+            f"{path}: holds data of format {int(version[1])}, and this version is too old for that; start the one that wrote it"
+        )
 
 
 def identify(disk: Disk, path: str, node_id: int, voters: Sequence[int], members: bytes, new_uid: int) -> Identity:
@@ -180,11 +202,7 @@ def identify(disk: Disk, path: str, node_id: int, voters: Sequence[int], members
     if is_unfinished and not _is_used(disk, path):
         _found(disk, path, node_id, members, new_uid)
         return Identity(new_uid, members)
-    version = _VERSION.match(line)
-    if version and int(version[1]) > STAMPED_FORMAT:
-        raise IdentityError(
-            f"{path}: holds data of format {int(version[1])}, and this version is too old for that; start the one that wrote it"
-        )
+    _refuse_newer(path, line)
     former = _LINE_1.fullmatch(line)
     match = _LINE.fullmatch(line)
     if former is None and (match is None or checksum(match[1], b"") != match[4]):
@@ -206,9 +224,9 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
     try:
         stored = file.load()
     except TextDamaged as damaged:
-        raise IdentityError(f"{damaged}; {_MEMBERS_ADVICE}{_OR_RECOVER}") from damaged
+        raise IdentityError(f"{damaged}; {_MEMBERS_ADVICE}") from damaged
     if stored is None:
-        raise IdentityError(f"{file.path}: missing, though node {node_id} has been in use; {_MEMBERS_ADVICE}{_OR_RECOVER}")
+        raise IdentityError(f"{file.path}: missing, though node {node_id} has been in use; {_MEMBERS_ADVICE}")
     # Behind them the log may have written whose directories they are.
     given, identity.members = identity.members, stored
     if _VERSIONS.sub(b"", stored.partition(b"directory ")[0]) == _VERSIONS.sub(b"", given):
@@ -237,9 +255,8 @@ def _is_unfounded(file: SoundnessFile) -> bool:
 
 _MEMBERS_ADVICE = (
     "a member of an ensemble may be given a new --data-dir, and takes everything from the other nodes; for a node that stands "
-    "alone put back a copy of the file"
+    "alone put back a copy of the file, or keep its data by `fastzk-node recover`"
 )
-_OR_RECOVER = ", or keep its data by `fastzk-node recover`"
 
 
 def _upgrade(disk: Disk, path: str, node_id: int, of: str, voters: Sequence[int], identity: Identity) -> None:
@@ -329,7 +346,7 @@ def _refuse_strangers(path: str) -> None:
         raise IdentityError(f"{path}: {_explain(e)}") from e
     if NEXT_NAME in strange:
         raise IdentityError(_CUT_SHORT.format(path))
-    if strange and set(strange) <= _LATER:
+    if strange and {name for name in strange if not FORMER_NAME.fullmatch(name)} <= _LATER:
         raise IdentityError(f"{path}/{IDENTITY_NAME}: missing, though the directory has been in use; {_MEMBERS_ADVICE}")
     if "version-2" in strange:
         text = f"{path}: holds ZooKeeper's data; `fastzk import-zookeeper {path} --data-dir NEW` makes a data directory of it"

@@ -19,7 +19,6 @@ either not begun, or is ended by the next try; until then no node starts there."
 from __future__ import annotations
 
 import os
-import re
 import shutil
 from contextlib import ExitStack, closing
 from itertools import zip_longest
@@ -32,6 +31,7 @@ from fastzk.raft.messages import EPOCH_MAX
 from fastzk.state.members import NOWHERE, Members
 from fastzk.storage.checked import CheckedText
 from fastzk.storage.data_directory import (
+    FORMER_NAME,
     IDENTITY_NAME,
     LOCK_NAME,
     LOG_NAME,
@@ -66,7 +66,6 @@ ANOTHER_WAS_FINISHED = (
 )
 
 _OLD_NAME = "old"  # in DATA/next: what was there before
-_FORMER = re.compile(r"former\.(\d{1,9})")
 _DIVERGED_NAME = "diverged"  # of the old history only
 # The identity first: without it no node starts.
 _MADE = (IDENTITY_NAME, SOUNDNESS_NAME, VOTE_NAME, MEMBERS_NAME, RULES_NAME, HISTORY_NAME, LOG_NAME, SNAPSHOTS_NAME)
@@ -148,7 +147,8 @@ def _write_files(disk: Disk, made: str, node_id: int, state: StoredState, epoch:
 def finish(path: str) -> bool:
     """Ends what write_directory() was killed in.  True if no node could have started before that.  Raises OSError."""
     disk, is_cut = RealDisk(), is_cut_short(path)
-    if is_cut or disk.exists(f"{path}/{NEXT_NAME}/{_OLD_NAME}/{IDENTITY_NAME}"):
+    made = f"{path}/{NEXT_NAME}"
+    if is_cut or (disk.exists(f"{made}/{_OLD_NAME}") and not disk.exists(f"{made}/{IDENTITY_NAME}")):
         _put_in_place(disk, path)
     return is_cut
 
@@ -207,7 +207,7 @@ def _put_in_place(disk: Disk, path: str) -> str:
     disk.sync_dir(path)
     former = ""
     if disk.list(old):
-        numbers = [int(match[1]) for name in disk.list(path) if (match := _FORMER.fullmatch(name))]
+        numbers = [int(match[1]) for name in disk.list(path) if (match := FORMER_NAME.fullmatch(name))]
         former = f"{path}/former.{max(numbers, default=0) + 1}"
         disk.rename(old, former)
         disk.sync_dir(path)

@@ -28,7 +28,7 @@ from fastzk._core.tree.namespace import format_tree
 from fastzk.raft.messages import Payload
 from fastzk.state.members import NOWHERE, Member, Members, MembersError
 from fastzk.storage.checked import CheckedText, TextDamaged
-from fastzk.storage.data_directory import LOCK_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
+from fastzk.storage.data_directory import IDENTITY_NAME, LOCK_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
 from fastzk.storage.disk import Disk, File, RealDisk, RealFile
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
@@ -65,6 +65,8 @@ class StoredState:
     node_id: int = 0
     epoch: int = 0
     committed_index: int = 0
+    # Its files that are missing or damaged, and without which no node starts, though the data are whole.
+    lost: tuple[str, ...] = ()
     # What keeps the log from going on behind `end`, though something should be there.
     damage: LogDamaged | None = None
     # The node runs, and newer writes may be missing: it did not hear in time whether they are committed, or has not stored them.
@@ -175,7 +177,7 @@ class _Unchanged(RealDisk):
 
 def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int = 0) -> StoredState:
     """One try.  Raises what the files' readers do; `damage` says what is wrong with the log."""
-    node_id, uid = whose(disk, path)
+    node_id, uid, has_identity = whose(disk, path)
     log_path = f"{path}/{LOG_NAME}"
     vote = VoteFile(disk, path, uid)
     is_cut_off = is_running and not _await_floor(disk, log_path, vote, served_zxid)
@@ -186,7 +188,9 @@ def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int 
             raise  # it was being written
         epoch = damage.epoch  # the log is whole without it
     history = HistoryFile(disk, path, node_id, uid).load()
-    state = _newest_snapshot(disk, path, history) or _empty_state(_first_members(disk, path, node_id, uid))
+    members = _first_members(disk, path, node_id, uid)
+    state = _newest_snapshot(disk, path, history) or _empty_state(members or Members((Member(node_id, "voter", NOWHERE),)))
+    state.lost = tuple(name for name, is_right in ((IDENTITY_NAME, has_identity), (MEMBERS_NAME, members)) if not is_right)
     state.history = state.history or history
     state.node_id, state.epoch, state.committed_index = node_id, epoch, vote.committed_index
     state.is_cut_off = is_cut_off
@@ -239,13 +243,13 @@ def _snapshot_state(file: File) -> StoredState:
     return StoredState(arena, machine, meta.end, meta.history, Members.decode(meta.membership))
 
 
-def _first_members(disk: Disk, path: str, node_id: int, uid: int) -> Members:
+def _first_members(disk: Disk, path: str, node_id: int, uid: int) -> Members | None:
     """Those before the log.  A log tells its own soon after it begins, so their file may be lost."""
     try:
         stored = CheckedText(disk, path, MEMBERS_NAME, node_id, uid).load()
     except TextDamaged:
-        stored = None
-    return Members.decode(stored) if stored else Members((Member(node_id, "voter", NOWHERE),))
+        return None
+    return Members.decode(stored) if stored else None
 
 
 def _empty_state(members: Members) -> StoredState:

@@ -80,6 +80,8 @@ def _told(path: str, state: StoredState) -> str:
     ]
     if state.machine.rules < RULES:
         lines.append("    upgrade       open, and this ends it: no former version can use the directory afterwards, or join")
+    if state.lost:
+        lines.append(f"    LOST          {' and '.join(state.lost)}: missing or damaged, and made anew; no znode is lost by that")
     if state.damage is not None:
         lines.append(f"    DAMAGED       {state.damage}: what was behind the last entry is lost")
     return "\n".join(lines)
