@@ -203,7 +203,7 @@ def restore_anew(node: Node, file: Path) -> None:
 def test_a_second_restore_of_one_file_is_another_ensemble_than_the_first(disk: Path, tmp_path: Path) -> None:
     """They have one history.  Nodes of the first that run must not undo the second, nor one that returns keep it from electing."""
     file = tmp_path / "today"
-    other = r"this one and node \d at \S+, node \d at \S+ are not of one ensemble, or not of one restore"
+    other = r"this one and node \d at \S+, node \d at \S+ are not of one ensemble, or not of one restore or import"
     with Ensemble(3, disk) as three:
         first, second, last = three.nodes
 
@@ -253,7 +253,7 @@ def test_restored_ones_name_who_was_forgotten_and_has_joined_the_old_ones(disk: 
         wait_for(lambda: "is new to an ensemble that has been in use" in last.log_tail(), SERVE_S_MAX, "it to hear the old one")
         for node in (second, first):
             restore_anew(node, file)
-        said = r"this one and node 3 at \S+ are not of one ensemble, or not of one restore"
+        said = r"this one and node 3 at \S+ are not of one ensemble, or not of one restore or import"
         wait_for(lambda: re.search(said, fastzk(tmp_path, "status", first.zk_host, code=1).stdout), SERVE_S_MAX, "it to be named")
         restore_anew(last, file)
         three.wait_all_serving()

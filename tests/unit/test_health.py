@@ -14,7 +14,7 @@ MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) +
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
 CONNECT = "can it connect to the other nodes?"
-FOREIGN = "are not of one ensemble, or not of one restore"
+FOREIGN = "are not of one ensemble, or not of one restore or import"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
 NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or have lost data"
 

@@ -48,7 +48,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     if refusals := facts.engine["peer_tls_refusals"]:
         reasons.append(f"TLS fails with {refusals} of the others, and the log says whose certificate is refused")
     if foreign := [each for each in voters if each.node_id in facts.foreign and (each in missing or not is_founded)]:
-        reasons.append(f"this one and {_named(foreign)} are not of one ensemble, or not of one restore")
+        reasons.append(f"this one and {_named(foreign)} are not of one ensemble, or not of one restore or import")
     if is_unsound:
         reasons.append("this one has no vote, since it is new or has lost data")
     if others_unsound:
