@@ -3,6 +3,7 @@
 Method: a program of its own, which says KeyboardInterrupt while an object goes, and then waits for longer than this test does."""
 
 import signal
+import socket
 import subprocess
 import sys
 
@@ -78,3 +79,47 @@ sys.exit(main())
 def test_a_ctrl_c_while_the_command_is_imported_ends_it_as_any_other() -> None:
     ended = subprocess.run([sys.executable, "-c", WHILE_IT_IMPORTS, "--help"], capture_output=True, timeout=30, check=False)
     assert (ended.returncode, ended.stdout, ended.stderr) == (130, b"", b"")
+
+
+AT_A_THREADS_START = """
+import signal, sys, threading
+from fastzk.cli.main import main
+
+name, is_started, start = sys.argv.pop(1), sys.argv.pop(1) == "after", threading.Thread.start
+
+def interrupted(thread):
+    if is_started or thread.name != name:
+        start(thread)
+    if thread.name == name:
+        signal.default_int_handler(signal.SIGINT, None)
+
+threading.Thread.start = interrupted
+sys.exit(main())
+"""
+
+
+@pytest.mark.parametrize(
+    ("name", "when"), [("fastzk-signals", "after"), ("fastzk-callbacks", "after"), ("fastzk-io", "before"), ("fastzk-io", "after")]
+)
+def test_a_ctrl_c_while_a_thread_is_started_ends_the_command_as_any_other(name: str, when: str) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        words = [name, when, "-s", f"127.0.0.1:{silent.getsockname()[1]}", "ls", "/"]
+        ended = subprocess.run([sys.executable, "-c", AT_A_THREADS_START, *words], capture_output=True, timeout=30, check=False)
+    assert (ended.returncode, ended.stderr.strip()) == (130, b"")
+
+
+WHEN_IT_IS_DONE = """
+import atexit, signal, sys
+from fastzk.cli.main import main
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+atexit.register(signal.raise_signal, int(sys.argv.pop(1)))
+sys.exit(main())
+"""
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_to_a_command_that_is_done_ends_its_process(number: int) -> None:
+    command = [sys.executable, "-c", WHEN_IT_IS_DONE, str(int(number)), "--version"]
+    ended = subprocess.run(command, capture_output=True, timeout=30, check=False)
+    assert (ended.returncode, ended.stderr) == (-number, b"")

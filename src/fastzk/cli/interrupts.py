@@ -15,6 +15,8 @@ from types import FrameType
 from typing import NoReturn
 
 AGAIN_S = 0.02
+# Not at once: Python 3.11 may call a handler with the exception of the one before still set, and then raises SystemError.
+WAKE_S = 0.2
 INTERRUPTED = 130  # the exit code, as shells have it
 _WAKING = signal.SIGURG  # harmless without a handler; and Python runs those of lower numbers first
 
@@ -38,6 +40,14 @@ def end_on_signals() -> None:
     _Waker().start()
 
 
+def let_signals_end() -> None:
+    """The command is done: from now on a signal ends the process at once, not with an exception that nobody is left to catch."""
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) in (signal.default_int_handler, _on_end):
+            signal.signal(number, signal.SIG_DFL)
+
+
 def _on_end(number: int, frame: FrameType | None) -> NoReturn:
     raise Ended(128 + number)
 
@@ -58,8 +68,8 @@ class _Waker(threading.Thread):
         while numbers := os.read(self._heard, 256):
             self._has_run = set(numbers) == {_WAKING}
             while not self._has_run:
+                time.sleep(WAKE_S)
                 signal.pthread_kill(self._main_id, _WAKING)
-                time.sleep(AGAIN_S)
 
     def _on_woken(self, number: int, frame: FrameType | None) -> None:
         self._has_run = True

@@ -3,7 +3,7 @@
 import gc
 import sys
 
-from fastzk.cli.interrupts import INTERRUPTED, keep_interrupts
+from fastzk.cli.interrupts import INTERRUPTED, keep_interrupts, let_signals_end
 from fastzk.cli.process_list import hide_credentials
 
 
@@ -14,9 +14,11 @@ def main() -> int:
     gc.disable()  # what is imported stays to the end: to look for garbage in it takes a tenth of a command's time
     try:
         from fastzk.cli.program import run
-    except KeyboardInterrupt:
-        return INTERRUPTED
 
-    gc.freeze()
-    gc.enable()
-    return run()
+        gc.freeze()
+        gc.enable()
+        return run()
+    except KeyboardInterrupt:  # before the command has begun, or while it told of the first
+        return INTERRUPTED
+    finally:
+        let_signals_end()

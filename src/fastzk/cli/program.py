@@ -10,7 +10,7 @@ Exit codes, besides those of a command that `lock`, `elect` and `queue pop` run:
     1     the answer is no: there is no such znode, it exists already, another has the lock, the ACL does not allow it, ...
     2     it was asked for in the wrong way; or `exists` could not find out
     69    no server answers, or did not to the end (EX_UNAVAILABLE)
-    130   Ctrl-C"""
+    130   Ctrl-C; 143 and 129 are SIGTERM and SIGHUP"""
 
 import os
 import sys

@@ -191,7 +191,12 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
                 self._session = self._make_session(ring, backoff, client_id)
                 self._session.start_s = start_s
                 self._driver = Driver(self._session, _weakly(self._on_state), tls=self._tls)
-                self._driver.start()
+                try:
+                    self._driver.start()
+                except BaseException:
+                    self._on_state(KeeperState.CLOSED)
+                    self._driver = None
+                    raise
         return self._live
 
     def _make_session(self, ring: HostRing, backoff: Backoff, client_id: tuple[int, bytes] | None) -> Session:

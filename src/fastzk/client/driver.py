@@ -93,10 +93,17 @@ class Driver:
     # ---- callers' side
 
     def start(self) -> None:
-        """Starts both threads."""
-        self.callbacks.start()
-        self._thread.start()
-        atexit.register(self._at_exit)
+        """Starts both threads.  If that raises, as by a Ctrl-C, what runs of them ends by itself and tells of no state."""
+        try:
+            self.callbacks.start()
+            self._thread.start()
+            atexit.register(self._at_exit)
+        except BaseException:
+            with self.lane:
+                self._on_state = lambda state: None
+            self.forsake()
+            self.callbacks.close()
+            raise
 
     @property
     def is_over(self) -> bool:
