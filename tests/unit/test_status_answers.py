@@ -47,6 +47,13 @@ def test_a_figure_that_is_no_number_is_that_servers_fault(usual: str, odd: str) 
     assert (code, row["fault"]) == (1, "answers `srvr`, but not as ZooKeeper does: is it another program?")
 
 
+@pytest.mark.parametrize(("other", "code"), [("leader", 1), ("follower", 1), ("standalone", 0)])
+def test_a_node_that_stands_alone_beside_an_ensemble_is_not_well(other: str, code: int) -> None:
+    with answering({"srvr": SRVR.format(mode="standalone")}) as alone, answering({"srvr": SRVR.format(mode=other)}) as second:
+        ended = CliRunner().invoke(cli, ["status", alone, second], catch_exceptions=False, standalone_mode=False)
+    assert (ended.return_value, f"At {alone} a node stands alone" in ended.stdout) == (code, code)
+
+
 def test_a_leader_need_not_have_a_number() -> None:
     code, row = status({"srvr": SRVR.format(mode="leader"), "conf": "serverId=first\n"})
     assert (code, row["role"], row["leader_id"]) == (0, "leader", 0)

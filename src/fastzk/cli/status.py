@@ -70,8 +70,8 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     """How each node is; ADDRESSES are HOST:PORT of ZooKeeper's protocol, and those of all members if there are none.
 
     Gives 1 when one does not serve or only reads, has a full or stalled disk, or is rejoining: it has lost data, and does
-    not count for a majority yet.  And when two lead, one has missed the end of an upgrade, or certificates are refused: by other
-    nodes, or as new files."""
+    not count for a majority yet.  And when two lead, one stands alone beside an ensemble, one has missed the end of an upgrade,
+    or certificates are refused: by other nodes, or as new files."""
     nodes, are_all = _waited(connection, addresses, wait_s)
     _tell_unless(are_all)
     _tell(connection, nodes)
@@ -136,7 +136,7 @@ def _serve(nodes: Sequence[Node]) -> bool:
     """Whether all take writes, and count, in one ensemble."""
     troubled = any(node.is_rejoining or node.is_disk_full or node.is_disk_stalled for node in nodes)
     troubled |= any(node.is_tls_refused or node.has_unused_files for node in nodes)
-    troubled |= bool(_rivals(nodes) or _left_behind(nodes))
+    troubled |= bool(_rivals(nodes) or _apart(nodes) or _left_behind(nodes))
     return not troubled and all(node.role in SERVING and node.role != READ_ONLY for node in nodes)
 
 
@@ -150,6 +150,12 @@ def _rivals(nodes: Sequence[Node]) -> list[str]:
     """Those that lead, if they are several; by their numbers and epochs, since one may have been named twice."""
     leaders = {(node.leader_id, node.zxid >> 32): node.node for node in nodes if node.role == "leader"}
     return list(leaders.values()) if len(leaders) > 1 else []
+
+
+def _apart(nodes: Sequence[Node]) -> list[str]:
+    """Those that stand alone, if others are of an ensemble."""
+    has_ensemble = any(node.role in ("leader", "follower", "observer") for node in nodes)
+    return [node.node for node in nodes if has_ensemble and node.role == "standalone"]
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> tuple[list[Node], bool]:
@@ -351,6 +357,9 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
         )
     if rivals := _rivals(nodes):
         click.echo(f"\nSeveral lead: {', '.join(rivals)}.  If that lasts they are not of one ensemble, and have different data.")
+    if apart := ", ".join(_apart(nodes)):
+        advice = "if it is to be a member, end it, and start it with an empty --data-dir and the members' --peers"
+        click.echo(f"\nAt {apart} a node stands alone, and takes writes that the others never see: {advice}.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
         advice = "mend that before any member is ended.  A node that is no member may just be ended"
         click.echo(f"\nCertificates are refused between {refused} and other nodes, which the logs there name: {advice}.")

@@ -34,7 +34,8 @@ class HistoriesDiffer(Exception):  # noqa: N818
     def __init__(self, what: str) -> None:
         super().__init__(
             f"{what}. Nodes were started with older copies of their data directories, or decided without the others. Nothing was "
-            "cut here: find out which history is to be kept, and give the nodes that have the other one an empty --data-dir"
+            "cut here: find out which history is to be kept, and give the nodes that have the other one an empty --data-dir; if "
+            "they are half of the voters or more, first run `fastzk-node recover` on one that is kept (docs/recovery.md)"
         )
 
 
