@@ -389,6 +389,19 @@ def test_a_command_is_ended_when_somebody_removes_its_lock(node: Ensemble, clien
     assert f"/l was lost when its znode /l/{name} was removed, and with it the right to run sleep" in told
 
 
+def test_behind_its_command_a_lock_waits_for_a_server_that_hangs_less_than_a_session(node: Ensemble, client: Client) -> None:
+    command = [PROGRAM, "-s", node.native_hosts, "--timeout", "10", "lock", "/l", "--", "sh", "-c", "echo runs; cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holding:
+        assert holding.stdout.readline() == b"runs\n"
+        os.kill(engine := node.node(1).engine_pid(), signal.SIGSTOP)
+        try:
+            holding.communicate(timeout=9)
+        finally:
+            os.kill(engine, signal.SIGCONT)
+    assert holding.returncode == 0
+    wait_for(lambda: not client.get_children("/l"), WAIT_S, "the lock to be free")
+
+
 def test_a_command_is_ended_before_another_one_may_have_its_lock(node: Ensemble, client: Client) -> None:
     """Who holds the lock is cut off for good, so that nobody tells him that his session ends.  His command would rather not end."""
     stubborn = ["sh", "-c", "trap '' TERM; echo $$; exec sleep 60"]
@@ -404,7 +417,7 @@ def test_a_command_is_ended_before_another_one_may_have_its_lock(node: Ensemble,
     finally:
         holding.kill()
     assert holding.returncode == 128 + signal.SIGKILL
-    assert "no server has answered for so long" in told
+    assert "no server was heard for so long" in told
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
@@ -479,18 +492,23 @@ def test_what_was_never_meant_is_refused(client: Client, run: Run) -> None:
     assert "Missing argument" in run("lock", "/l", "--", "", code=2).stderr
 
 
-def test_a_closed_output_changes_no_exit_code(node: Ensemble, client: Client) -> None:
+def test_a_closed_output_changes_no_exit_code_unless_data_would_be_lost(node: Ensemble, client: Client) -> None:
     def ended(words: str) -> tuple[int, bytes]:
         done = subprocess.run(["sh", "-c", f"{PROGRAM} -s {node.native_hosts} {words}"], capture_output=True, check=False)
         return done.returncode, done.stdout + done.stderr
 
-    for words, code in (("create /x y >&-", 0), ("get /x >&-", 0), ("export /x >&-", 0), ("get /none 2>&-", 1)):
+    for words, code in (("create /x y >&-", 0), ("get /x >&-", 0), ("get /none 2>&-", 1)):
         assert ended(words) == (code, b"")
     assert client.exists("/x")
     for words in ("set /x - <&-", "queue push /q <&-", "<&-"):
         code, said = ended(words)
         assert code == 2
         assert said.endswith(b"standard input is closed, and would be read\n")
+    assert ended("queue push /q precious") == (0, b"")
+    for words in ("queue pop /q", "export /x", f"backup {node.node(1).data_dir}"):
+        code, said = ended(f"{words} >&-")
+        assert (code, said.endswith(b"standard output is closed, and the data would be lost\n")) == (2, True)
+    assert ended("queue pop /q") == (0, b"precious")
 
 
 def test_what_a_command_leaves_in_the_background_is_left_alone(client: Client, run: Run) -> None:

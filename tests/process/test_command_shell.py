@@ -153,3 +153,12 @@ def test_commands_are_completed_done_again_and_moved_to_other_servers(node: Ense
         assert client.exists("/mine") is None
     terminal.send("Exit()\r")
     terminal.expect(pexpect.EOF)
+
+
+def test_ctrl_z_at_the_prompt_stops_the_shell_until_fg(node: Ensemble, tmp_path: Path) -> None:
+    script = f"set -m; {PROGRAM} -s {node.native_hosts}; echo stopped with $?; fg"
+    with pexpect.spawn("bash", ["-c", script], env=environment(tmp_path), encoding="utf-8", timeout=WAIT_S) as terminal:
+        terminal.expect(PROMPT)
+        terminal.sendcontrol("z")
+        terminal.expect("stopped with 148")
+        ask(terminal, "ls /", "zookeeper")

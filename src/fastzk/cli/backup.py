@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.cli.connection import Connection, check_input, pass_connection
+from fastzk.cli.connection import Connection, check_input, check_output, pass_connection
 from fastzk.cli.files import replacing
 from fastzk.cli.new_directory import making_directory
 
@@ -54,6 +54,7 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
         Path("/proc/self/oom_score_adj").write_text("1000")
     is_stream = str(file) == "-"
     if is_stream:
+        check_output()
         if sys.stdout.isatty():
             raise click.UsageError("a backup is nothing to look at: name a FILE, or send it on")
         write_state(state := read_newest(data_dir), sys.stdout.buffer)

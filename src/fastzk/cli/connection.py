@@ -169,6 +169,12 @@ def check_input() -> None:
         raise click.UsageError("standard input is closed, and would be read")
 
 
+def check_output() -> None:
+    """Raises click.UsageError where there is no standard output, for who would say "done" of data that have gone nowhere."""
+    if sys.__stdout__ is None:
+        raise click.UsageError("standard output is closed, and the data would be lost")
+
+
 def given() -> bytes:
     """All of standard input.  Raises click.UsageError where commands come from there."""
     connection = click.get_current_context().find_object(Connection)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.cli.connection import Connection, filled, given, pass_connection, tell_gap
+from fastzk.cli.connection import Connection, check_output, filled, given, pass_connection, tell_gap
 from fastzk.cli.data_arguments import WithData
 from fastzk.cli.habits import Commands
 from fastzk.cli.running import run
@@ -95,6 +95,8 @@ def push(connection: Connection, path: str, items: tuple[str, ...], priority: in
 @pass_connection
 def pop(connection: Connection, path: str, wait_s: float | None, command: tuple[str, ...]) -> int:
     """Takes the first item of the queue PATH and prints it, or gives it to COMMAND."""
+    if not command:
+        check_output()
     client = connection.client
     items = _queue(client, path)
     item = items.get(timeout=wait_s)
@@ -180,4 +182,5 @@ def _run_locked(connection: Connection, path: str, wait_s: float | None, code: i
     try:
         return run(client, command, listen, {"FASTZK_TOKEN": str(held.token)})
     finally:
-        held.release()
+        if connection.is_shell:  # else the session is closed now, which frees it, and waits less long for a server that hangs
+            held.release()

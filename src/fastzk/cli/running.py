@@ -138,4 +138,4 @@ class _Right:
                 return self._news.get(timeout=left_s)
             except queue.Empty:
                 continue  # servers were heard meanwhile, or not
-        return "no server has answered for so long that the session may end now"
+        return "no server was heard for so long that the session may end now"

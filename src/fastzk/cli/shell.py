@@ -90,7 +90,9 @@ def run_shell(connection: Connection) -> None:
     session: PromptSession[str] | None = None
     while True:
         try:
-            session = session or PromptSession(history=history, completer=Words(connection), complete_while_typing=False)
+            session = session or PromptSession(
+                history=history, completer=Words(connection), complete_while_typing=False, enable_suspend=True
+            )
             with patch_stdout():  # an event that comes while somebody types is printed above the line
                 line = session.prompt(f"{where(connection)}> ")
             if run_line(connection, line) is None:

@@ -24,7 +24,7 @@ from typing import IO, Any
 import click
 
 from fastzk import paths
-from fastzk.cli.connection import Connection, filled, given, pass_connection
+from fastzk.cli.connection import Connection, check_output, filled, given, pass_connection
 from fastzk.cli.copying import ANYONE, Copied, batches, copy, tell_numbers
 from fastzk.cli.files import replacing
 from fastzk.cli.reading import read
@@ -114,6 +114,8 @@ def export(connection: Connection, path: str, file: Path) -> None:
     """Writes PATH and all below it to FILE, a line of JSON for each znode; only you can read it.
 
     One that is there is replaced once all is written."""
+    if str(file) == "-":
+        check_output()
     closed = 0
     with nullcontext(sys.stdout) if str(file) == "-" else replacing(file) as target:
         for part in read(connection.client, path):
