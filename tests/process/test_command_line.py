@@ -365,6 +365,12 @@ def test_once_a_node_with_a_new_disk_is_said_to_be_well_the_leader_may_die(disk:
             client.create("/without-the-leader")
 
 
+def test_status_says_when_one_of_several_servers_stands_alone(node: Ensemble) -> None:
+    for servers, is_said in ((node.native_hosts, False), (f"{node.native_hosts},127.0.0.1:{free_ports(1)[0]}", True)):
+        done = subprocess.run([PROGRAM, "-s", servers, "status"], capture_output=True, text=True, check=True)
+        assert ("stands alone, though several servers were named" in done.stderr) == is_said
+
+
 def test_a_command_is_ended_when_its_lock_is_lost(node: Ensemble, client: Client) -> None:
     """Who holds the lock is stopped for longer than its session lives, and goes on."""
     command = [PROGRAM, "-s", node.native_hosts, "--timeout", "4", "lock", "/l", "--", "sleep", "60"]
