@@ -16,6 +16,7 @@ from fastzk.limits import FETCH_IDLE_MS_MAX, STALE_MS_MAX
 from fastzk.node.engine.slow_disk import STUCK_MS
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.raft.messages import Append
+from fastzk.raft.ready import HistoriesDiffer
 from fastzk.wire.blocks import range_of
 from fastzk.wire.ensemble import encode
 from support.world.draw import Draw
@@ -233,28 +234,34 @@ def test_what_was_kept_for_a_fetch_goes_when_that_is_given_up(monkeypatch: pytes
     assert index not in leader.snapshots.store.list()
 
 
-def test_blocks_that_do_not_follow_are_refused_and_end_nobody() -> None:
-    """A node with another past sends what has the right index and epoch, and goes on from another block."""
+def test_a_block_that_does_not_follow_is_refused_and_ends_who_has_another_past() -> None:
+    """Its leader sends what has the right index and epoch: with a wrong zxid, and then going on from another block."""
     world = Calm()
     world.write(seconds=1, rate=10)
     leader, (other, _) = world.leader_host().core, world.followers()
     assert leader is not None
-    assert other.core is not None
-    world.run_for(1)
-    index, epoch = other.core.peer.last_index, leader.peer.epoch
-    for previous, zxid in (
-        (0xBAD, other.core.log.last_zxid + 1),
-        (other.core.writer.queued_checksum, other.core.log.last_zxid + 9),
-    ):
-        block = seal([make_entry(0, b"foreign")], 1, index + 1, zxid, 1, previous)
-        foreign = Append(leader.peer.node_id, epoch, index, epoch, (range_of(block),), index, 0)
-        other.on_message(leader.peer.node_id, encode(foreign))
+    core = other.core
+    assert core is not None
+
+    def send(previous: int, zxid_step: int) -> int:
+        index, epoch = core.peer.last_index, leader.peer.epoch
+        block = seal([make_entry(0, b"foreign")], 1, index + 1, core.log.last_zxid + zxid_step, 1, previous)
+        other.on_message(
+            leader.peer.node_id, encode(Append(leader.peer.node_id, epoch, index, epoch, (range_of(block),), index, 0))
+        )
         world.run_for(0.1)
-        assert other.is_up
-        assert other.core.peer.last_index == index
-    assert world.counts["message refused"] == 2
+        return index
+
+    world.run_for(1)
+    index = send(core.writer.queued_checksum, 9)
+    assert (other.is_up, core.peer.last_index, world.counts["message refused"]) == (True, index, 1)
     world.write(seconds=1, rate=10)
+    world.run_for(1)
     assert applied_index(other) > index
+    index = core.peer.last_index
+    with pytest.raises(HistoriesDiffer, match=f"has another entry {index} "):
+        send(0xBAD, 1)
+    assert core.writer.queued_index == index
 
 
 @pytest.mark.parametrize("seed", range(8))

@@ -11,7 +11,7 @@ import pytest
 from fastzk._core.apply.blocks import check
 from fastzk.node.engine.log_matching import LogMatching
 from fastzk.raft.messages import Append, ProtocolError, Range
-from fastzk.raft.peer import Membership, Peer
+from fastzk.raft.peer import HistoriesDiffer, Membership, Peer
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogWriter, SegmentLog
 from fastzk.storage.segments import End
@@ -99,15 +99,64 @@ def test_blocks_that_come_before_the_log_has_the_last_ones_are_followed(follower
 
 
 def test_a_foreign_block_is_refused_by_name(follower: Follower) -> None:
-    """Equal index and epoch, and another content: somebody's data was put back."""
+    """Another first block is another ensemble's, which ends nobody here."""
     here, there = End(), End()
     assert follower.on_message(1, 1, (0, 0), next_range(here, b"here", epoch=1))
     follower.hand_out()
     next_range(there, b"there", epoch=1)
-    with pytest.raises(ProtocolError, match=r"entry 2, .* does not follow entry 1, .* that is here"):
+    with pytest.raises(ProtocolError, match=r"has another entry 1 .*: it is of another ensemble"):
         follower.on_message(1, 1, (1, 1), next_range(there, b"more"))
     follower.writer.close()
     assert follower.log.last_index == 1
+
+
+def forked(follower: Follower, own_count: int, is_handed: bool = True) -> list[Range]:
+    """Node 1 has led epoch 1 twice, the second time with older copies; this follower has blocks of the first.  Gives the others."""
+    here = End()
+    shared = next_range(here, b"shared", epoch=1)
+    there = replace(here)
+    assert follower.on_message(1, 1, (0, 0), shared, *(next_range(here, b"here") for _ in range(own_count)))
+    if is_handed:
+        follower.hand_out()
+    return [next_range(there, b"there") for _ in range(3)]
+
+
+@pytest.mark.parametrize(
+    ("own_count", "place", "is_handed"),
+    [(1, 1, True), (1, 0, True), (1, 0, False), (3, 0, True)],
+    ids=["behind its end", "its last", "its last, not handed out yet", "inside its log"],
+)
+def test_a_leader_with_other_entries_of_the_same_index_and_epoch_ends_its_follower(
+    follower: Follower, own_count: int, place: int, is_handed: bool
+) -> None:
+    others = forked(follower, own_count, is_handed)
+    with pytest.raises(HistoriesDiffer, match=r"node 1, which leads epoch 0x1, has another entry 2 .*Nothing was cut"):
+        follower.on_message(1, 1, (1 + place, 1), others[place])
+    follower.writer.close()
+
+
+def test_who_does_not_follow_that_leader_is_not_ended_by_it(follower: Follower) -> None:
+    with pytest.raises(ProtocolError, match="both lead epoch 1"):
+        follower.on_message(3, 1, (2, 1), forked(follower, 1)[1])
+    follower.writer.close()
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_a_block_that_is_being_cut_off_says_nothing_of_those_in_its_place(follower: Follower, is_stored: bool) -> None:
+    """It is longer than they are, and one of them comes twice."""
+    old = End()
+    first = next_range(old, b"both", epoch=1)
+    new = replace(old)
+    assert follower.on_message(1, 1, (0, 0), first, next_range(old, b"long", count=3))
+    follower.hand_out()
+    while is_stored and follower.writer.in_flight_count:
+        follower.writer.take_done()
+    right = [next_range(new, b"new", epoch=2), next_range(new, b"next")]
+    assert follower.on_message(3, 2, (1, 1), *right)
+    follower.hand_out()
+    assert follower.on_message(3, 2, (1, 1), right[0])
+    follower.writer.close()
+    assert same(follower.log.ranges(1), [first, *right])
 
 
 def test_blocks_that_a_snapshot_has_replaced_are_here(tmp_path: Path) -> None:

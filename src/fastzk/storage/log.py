@@ -434,18 +434,7 @@ class LogWriter:
 
     def end_before(self, index: int) -> End | None:
         """Where the log ends if it ends before index, of all that is queued; None if that is inside a block."""
-        return self.queued_end if index == self.queued_end.last_index + 1 else self._end_inside(index)
-
-    def _end_inside(self, index: int) -> End | None:
-        held = (item if isinstance(item, _Cut) else item[0] for item in self._held)
-        for item in chain(held, self._in_flight):
-            if isinstance(item, BlockInfo) and item.first_index < index <= item.last_index:
-                return None
-        if self.log.start.last_index + 1 < index <= self.log.last_index:
-            place = self.log.blocks.find(index)
-            if self.log.blocks.first_index[place] != index:
-                return None
-        return self._end_at(index - 1)
+        return self.queued_end if index == self.queued_end.last_index + 1 else self._end_at(index - 1)
 
     def truncate_after(self, index: int) -> None:
         """Queues the removal of everything behind index, which must end a range.
@@ -454,7 +443,9 @@ class LogWriter:
         assert self.log.start.last_index <= index, f"index {index} is before the first, {self.log.first_index}"
         assert index <= self.queued_index, f"index {index} is behind the last queued, {self.queued_index}"
         if index < self.queued_index:
-            self._cut(_Cut(self._end_at(index)))
+            end = self._end_at(index)
+            assert end is not None, f"index {index} does not end a block"
+            self._cut(_Cut(end))
 
     def restart(self, end: End) -> None:
         """Queues the removal of the whole log; it goes on from `end`, where a snapshot stands that is on the disk.
@@ -576,12 +567,15 @@ class LogWriter:
         self._in_flight.append(cut)
         self._appender.cut(removed, 0, 0, cut.end.as_tuple())
 
-    def _end_at(self, index: int) -> End:
-        """The end of what is queued if it ended with index."""
+    def _end_at(self, index: int) -> End | None:
+        """The end of what is queued if it ended with index; None if that ends no block.  What is newer has replaced the rest."""
         held = (item if isinstance(item, _Cut) else item[0] for item in reversed(self._held))
         for item in chain(held, reversed(self._in_flight)):
             if isinstance(item, _Cut) and item.end.last_index == index:
                 return item.end.copy()
-            if isinstance(item, BlockInfo) and item.last_index == index:
-                return End.after(item)
-        return self.log.end_at(index)[1]
+            if isinstance(item, BlockInfo) and item.first_index <= index <= item.last_index:
+                return End.after(item) if item.last_index == index else None
+        log = self.log
+        if log.start.last_index < index < log.last_index and log.range_start(index + 1) != index + 1:
+            return None
+        return log.end_at(index)[1]

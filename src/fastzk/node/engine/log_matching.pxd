@@ -35,3 +35,6 @@ cdef class LogMatching:
         entries=Range, ranges=tuple, place=Py_ssize_t, last_index="long long", before="long long", end=End,
         zxid="unsigned long long", checksum="unsigned long long", previous="unsigned long long", is_next=bint)
     cpdef bint check(self, Append message) except -1
+
+    @cython.locals(end=End, checksum="unsigned long long")
+    cdef _check_known(self, Append message, Range entries)

@@ -1,7 +1,8 @@
 """The way of other nodes' blocks into the log here, and whether they follow on it: each names the block before it by its checksum.
 
 The consensus takes equal index and epoch for equal content, which holds as long as nobody brings an old copy of a log back, or one
-of another ensemble.  If somebody does, this is where it shows: the blocks are refused, with words, and the log here stays right.
+of another ensemble.  If somebody does, this is where it shows: a majority of older copies elects in the same epochs again.  The log
+here stays as it is, and the node ends, as it does for other epochs (raft/follower.py); another ensemble's blocks are only refused.
 
 Rule: asked before the consensus takes anything.  What it has taken and not handed to the log thread yet is followed here.
 Rule: the log thread may have one block ahead of the consensus, since a commit waits for disks: the one that can only be the next.
@@ -14,7 +15,7 @@ import logging
 from fastzk._core.apply.blocks import block_checksum, block_previous, check
 from fastzk.raft.messages import Append, ProtocolError, Range
 from fastzk.raft.peer import Peer
-from fastzk.raft.ready import Ready
+from fastzk.raft.ready import HistoriesDiffer, Ready
 from fastzk.storage.log import LogWriter
 
 logger = logging.getLogger("fastzk.engine")
@@ -80,16 +81,17 @@ class LogMatching:
             self._index, self._zxid, self._checksum = last.last_index, last_zxid, checksum
 
     def check(self, message: Append) -> bool:
-        """False: the message had better be lost, and come again.  Raises ProtocolError for blocks that do not follow."""
+        """False: the message had better be lost, and come again.  Raises HistoriesDiffer; ProtocolError for another ensemble's."""
         peer, ranges, place = self._peer, message.ranges, 0
         if ranges[0] is self.ahead:
             return True
-        if message.epoch < peer.epoch:
-            return True
+        if message.epoch < peer.epoch or (message.epoch == peer.epoch and peer.leader_id not in (None, message.sender)):
+            return True  # the consensus takes nothing of it
         last_index, entries = peer.last_index, ranges[0]
         while entries.last_index <= last_index and peer.epoch_at(entries.last_index) in (None, entries.epoch):
             place += 1  # it is here already, or was until a snapshot took its place
             if place == len(ranges):
+                self._check_known(message, entries)
                 return True
             entries = ranges[place]
         before = entries.first_index - 1
@@ -98,7 +100,7 @@ class LogMatching:
         if self._index < 0:
             end = self._writer.end_before(before + 1)
             if end is None:
-                raise ProtocolError(f"node {message.sender}: entry {before + 1} begins a block there, and is inside one here")
+                raise _difference(message, before)
             zxid, checksum = end.last_zxid, end.last_checksum
         elif before == self._index:
             zxid, checksum = self._zxid, self._checksum
@@ -106,13 +108,36 @@ class LogMatching:
             return False
         for entries in ranges[place:]:
             previous = block_previous(entries.payload)
+            if previous != checksum and entries.first_index == before + 1:
+                raise _difference(message, before)
             is_next = entries.first_zxid == zxid + 1 or (entries.epoch > zxid >> 32 and entries.first_zxid & 0xFFFFFFFF == 0)
             if previous != checksum or not is_next:
                 raise ProtocolError(
                     f"node {message.sender}: its entry {entries.first_index}, zxid {entries.first_zxid:#x}, does not follow entry "
-                    f"{entries.first_index - 1}, zxid {zxid:#x}, that is here: one of the two nodes has an old copy of its data, "
-                    "or another ensemble's"
+                    f"{entries.first_index - 1}, zxid {zxid:#x}"
                 )
             zxid = entries.first_zxid + entries.last_index - entries.first_index
             checksum = block_checksum(entries.payload)
         return True
+
+    def _check_known(self, message: Append, entries: Range) -> None:
+        """A block whose index and epoch are here already is acknowledged, so it had better be the same; and all before it."""
+        if entries.last_index == self._index:
+            checksum = self._checksum
+        elif self._index < 0 and entries.last_index >= self._writer.log.start.last_index:
+            end = self._writer.end_before(entries.last_index + 1)
+            if end is None:
+                raise _difference(message, entries.last_index)
+            checksum = end.last_checksum
+        else:
+            return
+        if checksum != block_checksum(entries.payload):
+            raise _difference(message, entries.last_index)
+
+
+def _difference(message: Append, index: int) -> Exception:
+    """The leader's log up to this entry is not ours, though the entry is of the same epoch."""
+    what = (
+        f"node {message.sender}, which leads epoch {message.epoch:#x}, has another entry {index} than this node, of the same epoch"
+    )
+    return HistoriesDiffer(what) if index > 1 else ProtocolError(f"{what}: it is of another ensemble")
