@@ -74,6 +74,8 @@ class AsyncClient(AsyncCalls):
         Cancelled, it leaves neither session nor threads."""
         limit = self.blocking.connect_timeout if timeout == AS_MADE else timeout
         self.loop.enter()
+        if self.blocking._is_ending:
+            await self.stop()
         news = asyncio.Event()
         on_state: InLoop[ClientState] = self.in_loop(lambda state: news.set())
         self.blocking.add_listener(on_state)

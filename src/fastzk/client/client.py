@@ -178,11 +178,17 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         """Begins to connect.  The event is set while a connection stands.  Does nothing when started already."""
         return self._begin(None)
 
+    @property
+    def _is_ending(self) -> bool:
+        """Whether its last life is not cleared away: it was refused as who it said it is, or nobody waits for its stop()."""
+        driver = self._driver
+        return driver is not None and (driver.is_over or driver.is_stopping)
+
     def _begin(self, start_s: float | None) -> threading.Event:
         """The same, for somebody who waits so long."""
         self._check_process()
-        if self._driver is not None and self._driver.is_over:
-            self.stop()  # it was refused as who it said it is
+        if self._is_ending:
+            self.stop()
         with self._lifecycle:
             if self._driver is None:
                 ring = HostRing(self.hosts, self._random if self._randomize_hosts else None, not self._follow_members)
@@ -227,7 +233,11 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         self.start()
 
     def __enter__(self) -> Self:
-        self.start()
+        try:
+            self.start()
+        except BaseException:  # as a Ctrl-C: there will be no __exit__()
+            self.stop()
+            raise
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:

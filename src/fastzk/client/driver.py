@@ -89,6 +89,9 @@ class Driver:
         self._has_news = False
         self._told: list[StateChange] = []
         self._thread = threading.Thread(target=self._run, name="fastzk-io", daemon=True)
+        # Held until that is done: after a Ctrl-C in join(), Python 3.11 takes a thread for ended.
+        self._running = threading.Lock()
+        self._running.acquire()
 
     # ---- callers' side
 
@@ -116,6 +119,8 @@ class Driver:
         A callback that does not come back is waited for, for so long (None: without end); not when it is the caller."""
         self.is_stopping = True
         self.lane.wake_own()
+        with self._running:
+            pass
         self._thread.join()
         self.callbacks.stop(callbacks_timeout_s)
         atexit.unregister(self._at_exit)
@@ -143,7 +148,10 @@ class Driver:
             while self._session.phase is not Phase.OVER:
                 is_busy = self._turn(is_busy)
         finally:
-            self._finish()
+            try:
+                self._finish()
+            finally:
+                self._running.release()
 
     def _turn(self, is_busy: bool) -> bool:
         """Tells whether there is more to do at once."""

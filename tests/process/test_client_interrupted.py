@@ -1,0 +1,88 @@
+"""Goal: a client whose start or stop was interrupted, by Ctrl-C or by a cancelled task, is started and stopped like any other.
+
+Method: a real node whose engine stands still, so that the client waits; a signal whose handler raises, as Ctrl-C's does."""
+
+import asyncio
+import os
+import signal
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from fastzk import Client
+from fastzk.client.aio import AsyncClient
+from fastzk.testing.ensemble import Ensemble
+
+pytestmark = pytest.mark.process
+
+INTERRUPT_S, STILL_S = 0.1, 0.4
+
+
+class Interrupt(BaseException):
+    """As KeyboardInterrupt, which would end pytest."""
+
+
+@pytest.fixture(scope="module")
+def node(disk: Path) -> Iterator[Ensemble]:
+    with Ensemble(1, disk) as nodes:
+        yield nodes
+
+
+@contextmanager
+def standing_still(node: Ensemble) -> Iterator[None]:
+    """For a moment, which begins now."""
+    os.kill(engine := node.node(1).engine_pid(), signal.SIGSTOP)
+    timer = threading.Timer(STILL_S, os.kill, (engine, signal.SIGCONT))
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.join()
+
+
+def interrupt(call: Callable[[], object]) -> None:
+    def on_signal(number: int, frame: object) -> None:
+        raise Interrupt
+
+    before = signal.signal(signal.SIGUSR1, on_signal)
+    threading.Timer(INTERRUPT_S, signal.pthread_kill, (threading.get_ident(), signal.SIGUSR1)).start()
+    try:
+        with pytest.raises(Interrupt):
+            call()
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+@pytest.mark.parametrize("then", ["start", "stop"])
+def test_after_an_interrupted_stop(node: Ensemble, then: str) -> None:
+    with Client(node.native_hosts) as client:
+        session_id = client.session_id
+        with standing_still(node):
+            interrupt(client.stop)
+            getattr(client, then)()
+            assert client.connected == (then == "start")
+        client.start()
+        assert client.exists("/")
+        assert client.session_id != session_id
+
+
+def test_an_interrupted_with_leaves_nothing_running(node: Ensemble) -> None:
+    client, before = Client(node.native_hosts), set(threading.enumerate())
+    with standing_still(node):
+        interrupt(client.__enter__)
+    assert not [each for each in set(threading.enumerate()) - before if each.name.startswith("fastzk")]
+
+
+def test_a_start_waits_for_a_stop_that_was_cancelled(node: Ensemble) -> None:
+    async def run() -> None:
+        async with AsyncClient(node.native_hosts) as client:
+            with standing_still(node):
+                with pytest.raises(TimeoutError):
+                    await asyncio.wait_for(client.stop(), INTERRUPT_S)
+                await client.start()
+            assert await client.exists("/")
+
+    asyncio.run(run())
