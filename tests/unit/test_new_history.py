@@ -279,6 +279,20 @@ def test_recover_keeps_all_of_a_node_that_has_lost_who_it_is(
     started(old, NODE_ID, state.members)
 
 
+@pytest.mark.parametrize("how", ["removed", "saved with CRLF"])
+@pytest.mark.parametrize(
+    "names", [("identity", "history"), ("identity", "members", "history", "soundness", "rules", "vote")], ids=["two", "all"]
+)
+def test_a_log_is_recovered_whatever_has_become_of_the_files_beside_it(old: Path, names: tuple[str, ...], how: str) -> None:
+    for file in (old / name for name in names):
+        file.unlink() if how == "removed" else file.write_bytes(file.read_bytes().replace(b"\n", b"\r\n") + b"\r\n")
+    assert there(read_state(str(old)), "/last")
+    assert recover_command(["--data-dir", str(old), "--id", str(NODE_ID), "--yes"]) == 0
+    state = read_state(str(old))
+    assert there(state, "/last")
+    started(old, NODE_ID, state.members)
+
+
 def test_without_its_identity_a_directory_is_recovered_wherever_the_power_goes(tmp_path: Path) -> None:
     for operation in range(1, 100):
         path = make_directory(tmp_path / str(operation))
@@ -301,7 +315,7 @@ def test_files_of_two_directories_or_of_a_later_version_do_not_stand_in_for_an_i
         recover_command(["--data-dir", str(old), "--yes"])
     (old / "identity").unlink()
     (make_directory(tmp_path / "other") / "rules").replace(old / "rules")
-    with pytest.raises(IdentityError, match="neither empty nor a data directory"):
+    with pytest.raises(IdentityError, match="files of two data directories"):
         recover_command(["--data-dir", str(old), "--yes"])
 
 

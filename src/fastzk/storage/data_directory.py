@@ -24,13 +24,14 @@ import os
 import re
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 from fastzk._core.apply.machine import RULES
 from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, owner_of, read_file, replace_file
 from fastzk.storage.disk import DIRECTORY_MODE, FILE_MODE, Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
+from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
@@ -130,7 +131,7 @@ def claimed(path: str) -> Iterator[None]:
     strange = there - {LOCK_NAME, "lost+found"}
     user, group = os.geteuid(), os.getegid()
     try:
-        if strange and not there & {IDENTITY_NAME, NEXT_NAME} and _named_by_others(RealDisk(), path) is None:
+        if strange and not there & {IDENTITY_NAME, NEXT_NAME} and not _has_segments(RealDisk(), path):
             raise IdentityError(_STRANGE.format(path, min(strange)))
         if user == 0 and os.path.isdir(path):
             owner = os.stat(path)
@@ -155,8 +156,8 @@ def new_uid() -> int:
 
 
 def whose(disk: Disk, path: str) -> tuple[int, int, bool]:
-    """The node whose data a directory holds, the directory's uid, and whether its identity says so: where that is lost, its other
-    files do.  For who reads it; no node starts by them.  Raises IdentityError or OSError."""
+    """The node whose data a directory holds, the directory's uid, and whether its identity says so.  Where that is lost its other
+    files do; both are 0 if only its data are left.  For who reads it: no node starts by them.  Raises IdentityError or OSError."""
     file = f"{path}/{IDENTITY_NAME}"
     is_there = disk.exists(file)
     try:
@@ -167,20 +168,26 @@ def whose(disk: Disk, path: str) -> tuple[int, int, bool]:
     if match and checksum(match[1], b"") == match[4]:
         return int(match[2]), int(match[3], 16), True
     _refuse_newer(path, line)
+    if _LINE_1.fullmatch(line):
+        raise IdentityError(f"{path}: is of format 1; a start of its node makes it one that this command reads")
     is_replaced = not is_there and disk.exists(f"{path}/{NEXT_NAME}/{IDENTITY_NAME}")  # its files may be of two directories
-    if not is_replaced and (owner := _named_by_others(disk, path)):
-        return *owner, False
-    if is_there:
-        raise IdentityError(f"{file}: is not right, or of a format that this version does not know; a start of the node says which")
+    if not is_replaced and _has_segments(disk, path):
+        names = (SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME, HISTORY_NAME)
+        owners = {owner for name in names if (owner := owner_of(disk, f"{path}/{name}"))}
+        if len(owners) > 1:
+            raise IdentityError(f"{path}: has files of two data directories, and no {IDENTITY_NAME}; put back a copy of all of it")
+        node_id, uid = owners.pop() if owners else (0, 0)
+        return node_id, uid, False
     if disk.exists(f"{path}/{NEXT_NAME}"):
         raise IdentityError(_CUT_SHORT.format(path))
-    raise IdentityError(f"{path}: is no data directory of fastzk: it has no {IDENTITY_NAME}")
+    raise IdentityError(f"{path}: is no data directory of fastzk: it has no right {IDENTITY_NAME}, and no log")
 
 
-def _named_by_others(disk: Disk, path: str) -> tuple[int, int] | None:
-    """The node and the uid that all right files beside the identity agree on."""
-    owners = {owner_of(disk, f"{path}/{name}") for name in (SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME, HISTORY_NAME)} - {None}
-    return owners.pop() if len(owners) == 1 else None
+def _has_segments(disk: Disk, path: str) -> bool:
+    """Whether there is a log of ours; others have a directory of that name, too."""
+    with suppress(FileNotFoundError, NotADirectoryError):
+        return bool(sorted_out(disk.list(f"{path}/{LOG_NAME}"))[0])
+    return False
 
 
 def _refuse_newer(path: str, identity: bytes) -> None:

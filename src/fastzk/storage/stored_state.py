@@ -61,7 +61,7 @@ class StoredState:
     end: End
     history: int
     members: Members
-    # Of a directory only: whose it is, the highest epoch that it knows of, and the last entry that it knows to be committed.
+    # Of a directory only: whose it is (0: no file says), the highest epoch that it knows of, and the last entry known as committed.
     node_id: int = 0
     epoch: int = 0
     committed_index: int = 0
@@ -187,9 +187,12 @@ def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int 
         if is_running:
             raise  # it was being written
         epoch = damage.epoch  # the log is whole without it
-    history = HistoryFile(disk, path, node_id, uid).load()
+    try:
+        history = HistoryFile(disk, path, node_id, uid).load()
+    except TextDamaged:
+        history = 0  # as at a start: the log or the snapshot tells
     members = _first_members(disk, path, node_id, uid)
-    state = _newest_snapshot(disk, path, history) or _empty_state(members or Members((Member(node_id, "voter", NOWHERE),)))
+    state = _newest_snapshot(disk, path, history) or _empty_state(members or Members((Member(node_id or 1, "voter", NOWHERE),)))
     state.lost = tuple(name for name, is_right in ((IDENTITY_NAME, has_identity), (MEMBERS_NAME, members)) if not is_right)
     state.history = state.history or history
     state.node_id, state.epoch, state.committed_index = node_id, epoch, vote.committed_index

@@ -28,7 +28,8 @@ go on with the old history, beside the new one."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """The words behind `recover`: --yes, and options of fastzk-node, of which the data directory counts.
+    """The words behind `recover`: --yes, and options of fastzk-node, of which the data directory counts; and --id, where no
+    file says it any more.
 
     Gives the exit status.  Raises ConfigError, IdentityError."""
     from fastzk.node.main import parse_arguments  # which knows this command
@@ -37,12 +38,12 @@ def main(arguments: Sequence[str]) -> int:
     path = str(config.data_dir)
     try:
         with claimed(path):
-            return _recover(path, is_sure=YES in arguments)
+            return _recover(path, config.node_id, is_sure=YES in arguments)
     except OSError as error:
         raise IdentityError(f"{error.filename or path}: {error.strerror}") from error
 
 
-def _recover(path: str, *, is_sure: bool) -> int:
+def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
     if finish(path):
         print(f"{path}: what was cut short before is done now")
         return 0
@@ -50,6 +51,7 @@ def _recover(path: str, *, is_sure: bool) -> int:
         state = read_directory(RealDisk(), path, is_running=False)
     except (LogDamaged, TextDamaged, ValueError) as damage:
         raise IdentityError(f"{damage}; nothing was changed") from damage
+    state.node_id = state.node_id or node_id
     print(_told(path, state), _WARNING, sep="\n\n", flush=True)
     if not is_sure and not _is_confirmed():
         print("Nothing was changed.")
