@@ -97,7 +97,8 @@ def test_a_full_disk(chaos: Path, small_disk: Path) -> None:
     with run:
         try:
             # The log is to find the disk full, and not this file: for that one the node would start itself anew.
-            wait_for(lambda: "directory 3" in (node.data_dir / "members").read_text(), END_S_MAX, "the directories to be named")
+            members = node.data_dir / "members"
+            wait_for(lambda: members.read_text().count("\ndirectory ") == 3, END_S_MAX, "all directories to be named")
             run.fault("disk-full", target=node.name)
             ballast = node.data_dir / "lost+found" / "ballast"
             fill(ballast)
