@@ -35,7 +35,7 @@ class Follower:
         if not self.log_matching.check(message):
             return False
         self.peer.step(message)
-        self.log_matching.taken(message.ranges[-1])
+        self.log_matching.heard(message)
         return True
 
     def hand_out(self) -> None:
@@ -133,6 +133,17 @@ def test_a_leader_with_other_entries_of_the_same_index_and_epoch_ends_its_follow
     with pytest.raises(HistoriesDiffer, match=r"node 1, which leads epoch 0x1, has another entry 2 .*Nothing was cut"):
         follower.on_message(1, 1, (1 + place, 1), others[place])
     follower.writer.close()
+
+
+def test_another_historys_block_of_an_epoch_that_is_over_is_not_taken_for_ours(follower: Follower) -> None:
+    """It ends where this log does; the next right block then seemed not to follow."""
+    others = forked(follower, 1)
+    follower.peer.step(Append(3, 2, 2, 1, (), 0, 1))
+    assert follower.on_message(1, 1, (1, 1), others[0])
+    assert follower.on_message(3, 2, (2, 1), next_range(follower.writer.queued_end.copy(), b"opening", epoch=2))
+    follower.hand_out()
+    follower.writer.close()
+    assert follower.log.last_index == 3
 
 
 def test_who_does_not_follow_that_leader_is_not_ended_by_it(follower: Follower) -> None:

@@ -286,7 +286,7 @@ class NodeCore:
             return
         self.peer.step(message)
         if message.ranges:
-            self._log_matching.taken(message.ranges[-1])
+            self._log_matching.heard(message)
         self.worker_updates.on_committed(message.committed_index, self._now_ms, sender == self.peer.leader_id)
 
     def _hear_forward(self, sender: int, message: Forward) -> None:

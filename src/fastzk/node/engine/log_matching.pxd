@@ -27,9 +27,10 @@ cdef class LogMatching:
     @cython.locals(append=tuple)
     cpdef hand_over(self, Ready ready)
     cpdef handed(self)
+    cpdef heard(self, Append message)
 
     @cython.locals(checksum="unsigned long long")
-    cpdef taken(self, Range last)
+    cdef _taken(self, Range last)
 
     @cython.locals(
         entries=Range, ranges=tuple, place=Py_ssize_t, last_index="long long", before="long long", end=End,

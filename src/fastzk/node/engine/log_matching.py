@@ -47,7 +47,7 @@ class LogMatching:
         ahead, self.ahead = self.ahead, None
         if ahead is not None:
             self._writer.truncate_after(ahead.first_index - 1)
-            self.taken(ahead)  # by the consensus, perhaps, which then hands it out later: it waits for a vote to be saved
+            self._taken(ahead)  # by the consensus, perhaps, which then hands it out later: it waits for a vote to be saved
 
     def hand_over(self, ready: Ready) -> None:
         """Gives the log thread what it is to do."""
@@ -69,8 +69,13 @@ class LogMatching:
         if self._writer.queued_end.last_checksum == self._checksum:
             self._index = -1
 
-    def taken(self, last: Range) -> None:
-        """The consensus has heard of these blocks up to this one.  It may have refused them, or had them before."""
+    def heard(self, message: Append) -> None:
+        """The consensus has heard of these blocks.  Those of an epoch that is over were not checked, and may be others."""
+        if message.epoch == self._peer.epoch:
+            self._taken(message.ranges[-1])
+
+    def _taken(self, last: Range) -> None:
+        """Up to this block.  It may have refused them, or had them before."""
         if not self._peer.ends_with(last):
             return
         checksum = block_checksum(last.payload)
@@ -136,7 +141,7 @@ class LogMatching:
 
 
 def _difference(message: Append, index: int) -> Exception:
-    """The leader's log up to this entry is not ours, though the entry is of the same epoch."""
+    """The leader's log up to this entry is not ours, though the entry is of the same epoch.  The first one names the history."""
     what = (
         f"node {message.sender}, which leads epoch {message.epoch:#x}, has another entry {index} than this node, of the same epoch"
     )
