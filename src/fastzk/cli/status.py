@@ -80,7 +80,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
         click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
     if is_whole and are_all and not addresses:
         _tell_unasked(connection)
-    if not addresses and len(nodes) == 1 < len(connection.place.hosts()[0]) and nodes[0].role == "standalone":
+    if not addresses and [node.role for node in nodes] == ["standalone"] and len(connection.place.hosts()[0]) > 1:
         others = "if others of them run, they have another tree.  `fastzk status HOST:2181...` asks each"
         click.echo(f"fastzk: {nodes[0].node} stands alone, though several servers were named: {others}", err=True)
     return 0 if is_whole else 1
