@@ -3,6 +3,8 @@
 Method: a real node whose engine stands still, so that the client waits; a signal whose handler raises, as Ctrl-C's does."""
 
 import asyncio
+import gc
+import itertools
 import os
 import signal
 import threading
@@ -14,15 +16,13 @@ import pytest
 
 from fastzk import Client
 from fastzk.client.aio import AsyncClient
-from fastzk.testing.ensemble import Ensemble
+from fastzk.defs import KeeperState
+from fastzk.testing.ensemble import Ensemble, wait_for
+from support.interrupting import Interrupt, interrupted_in
 
 pytestmark = pytest.mark.process
 
-INTERRUPT_S, STILL_S = 0.1, 0.4
-
-
-class Interrupt(BaseException):
-    """As KeyboardInterrupt, which would end pytest."""
+INTERRUPT_S, STILL_S, WAIT_S = 0.1, 0.4, 5.0
 
 
 @pytest.fixture(scope="module")
@@ -74,6 +74,29 @@ def test_an_interrupted_with_leaves_nothing_running(node: Ensemble) -> None:
     with standing_still(node):
         interrupt(client.__enter__)
     assert not [each for each in set(threading.enumerate()) - before if each.name.startswith("fastzk")]
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning", "ignore::pytest.PytestUnraisableExceptionWarning")  # of a half-made context
+def test_between_any_two_steps_of_a_life(node: Ensemble) -> None:
+    def live() -> None:
+        with client:
+            client.exists("/")
+
+    def in_use() -> tuple[int, int]:
+        gc.collect()
+        return len(os.listdir("/proc/self/fd")), threading.active_count()
+
+    client, before = Client(node.native_hosts), in_use()
+    for moment in itertools.count():
+        if not (stack := interrupted_in(live, moment)):
+            break
+        again = threading.Thread(target=live, daemon=True)
+        again.start()
+        again.join(WAIT_S)
+        assert not again.is_alive(), stack
+        assert client.client_state is KeeperState.CLOSED, stack
+    assert moment >= 100
+    wait_for(lambda: all(now <= then for now, then in zip(in_use(), before, strict=True)), WAIT_S, "descriptors and threads to go")
 
 
 def test_a_start_waits_for_a_stop_that_was_cancelled(node: Ensemble) -> None:

@@ -29,6 +29,7 @@ from fastzk.addresses import TLS_SCHEMES, scheme_of
 from fastzk.client import values
 from fastzk.client.driver import Callbacks, Driver
 from fastzk.client.ensemble import Ensemble
+from fastzk.client.flag import Flag
 from fastzk.client.holder import Calls
 from fastzk.client.hosts import HostRing, Hosts, parse_hosts
 from fastzk.client.identities import Identities
@@ -135,7 +136,7 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         self._randomize_hosts = randomize_hosts
         self._follow_members = follow_members
         self._random = random or Random()
-        self._live = threading.Event()
+        self._live = Flag()
         self._listeners: dict[Listener, None] = {}
         # Held while starting.  The session of a client that was stopped stays to be looked at.
         self._lifecycle = threading.Lock()

@@ -17,6 +17,7 @@ import os
 import queue
 import random
 import resource
+import select
 import threading
 import time
 from collections.abc import Callable
@@ -321,18 +322,17 @@ def _running_context(needed: int) -> "zmq.Context[zmq.Socket[bytes]]":
 
     libzmq starts them with the first socket, and ends the whole process when it finds no descriptor for one.  So it is looked first
     whether there are enough, for the first connection too, and the threads are started at once.  Raises OSError."""
-    found: list[int] = []
+    found: list[select.epoll] = []  # each closes itself when it goes, also one that a Ctrl-C keeps out of here
     with _STARTING:
         try:
             while len(found) < needed:
-                found.append(os.eventfd(0))
+                found.append(select.epoll())
         except OSError as error:
             limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
             reason = f"a client needs {needed} file descriptors, and {len(found)} are left of {limit} (ulimit -n)"
             raise OSError(error.errno, reason) from None
         finally:
-            for fd in found:
-                os.close(fd)
+            found.clear()
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         context.socket(zmq.PAIR).close()
     return context

@@ -21,6 +21,7 @@ from types import TracebackType
 from typing import Self, TypeVar, cast
 
 from fastzk.client.client import Client
+from fastzk.client.flag import Flag
 from fastzk.client.watches import WatchFunction
 from fastzk.data import WatchedEvent
 from fastzk.defs import EventType
@@ -30,7 +31,7 @@ _T = TypeVar("_T")
 _REMOVED = (EventType.DATA_WATCH_REMOVED, EventType.CHILD_WATCH_REMOVED)
 
 
-class News(threading.Event):
+class News(Flag):
     """Set when it is time to look again."""
 
     def __init__(self) -> None:

@@ -1,0 +1,51 @@
+"""Goal: a Flag is what threading.Event is, and a thread that is interrupted at it keeps no other from using it."""
+
+import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from fastzk.client.flag import Flag
+from support.interrupting import interrupted_in
+
+WAIT_S = 5.0
+
+
+@pytest.mark.parametrize("timeout_s", [-1, 0, 0.001])
+def test_it_is_set_until_cleared(timeout_s: float) -> None:
+    flag = Flag()
+    assert (flag.is_set(), flag.wait(timeout_s)) == (False, False)
+    flag.set()
+    flag.set()
+    assert (flag.is_set(), flag.wait(timeout_s), flag.wait()) == (True, True, True)
+    flag.clear()
+    assert (flag.is_set(), flag.wait(timeout_s)) == (False, False)
+
+
+def test_all_who_wait_are_woken() -> None:
+    flag = Flag()
+    with ThreadPoolExecutor(8) as threads:
+        waits = [threads.submit(flag.wait, WAIT_S) for _ in range(8)]
+        assert not flag.wait(0.05)
+        flag.set()
+        assert all(each.result() for each in waits)
+
+
+def test_an_interrupted_thread_keeps_nobody_from_it() -> None:
+    flag = Flag()
+
+    def use() -> None:
+        flag.clear()
+        flag.wait(0.001)
+        flag.set()
+
+    for moment in itertools.count():
+        if not (stack := interrupted_in(use, moment)):
+            break
+        other = threading.Thread(target=use, daemon=True)
+        other.start()
+        other.join(WAIT_S)
+        assert not other.is_alive(), stack
+        assert flag.is_set()
+    assert moment >= 8
