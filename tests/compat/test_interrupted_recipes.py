@@ -1,20 +1,23 @@
 """Goal: a thread that is ended in a recipe's `with`, by Ctrl-C or the end of a lead, leaves nothing that others would wait for.
 
 Method: such an exception comes when the thread is back from the client.  So it is raised at the first such moment, then at the
-second, and so on, each time after all that was asked has been done and told."""
+second, and so on, each time after all that was asked has been done and told.  And it is raised between any two of its own steps."""
 
 import itertools
 import threading
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import Any
 
 import pytest
 
 from fastzk import Client
+from fastzk.client.flag import Flag
 from fastzk.recipes import DoubleBarrier, Lock, Party, ReadLock, Semaphore
+from fastzk.recipes.waiting import News
 from fastzk.testing.ensemble import wait_for
+from support.interrupting import interrupted_in
 
 WAIT_S = 5.0
 CALLS = [
@@ -63,3 +66,73 @@ def test_nothing_is_left_held(clients: tuple[Client, Client], make: Callable[[Cl
         let_settle(client)
         wait_for(lambda: not client.get_ephemerals(), WAIT_S, f"what was left at moment {moment} to go")
     assert moment >= 2
+
+
+# A Ctrl-C as one of these begins is as one just before it: all is still held, and can be given back.
+BEGINNINGS = ("__exit__", "release", "leave", "current_thread")
+
+
+def use(recipe: Recipe) -> None:
+    with recipe:
+        pass
+
+
+@pytest.mark.parametrize(
+    ("make", "end", "is_taken"),
+    [
+        pytest.param(Lock, Lock.release, False, id="lock"),
+        pytest.param(Lock, Lock.release, True, id="taken lock"),
+        pytest.param(Party, Party.leave, False, id="party"),
+        pytest.param(Semaphore, Semaphore.release, False, id="semaphore"),
+        pytest.param(Semaphore, Semaphore.release, True, id="taken semaphore"),
+        pytest.param(partial(DoubleBarrier, num_clients=1), DoubleBarrier.leave, False, id="barrier"),
+    ],
+)
+def test_between_any_two_steps(
+    clients: tuple[Client, Client], make: Callable[[Client, str], Recipe], end: Callable[[Any], object], is_taken: bool
+) -> None:
+    client, other = clients
+    recipe, losses = make(client, "/one"), []
+    if hasattr(recipe, "add_listener"):
+        recipe.add_listener(losses.append)
+    use(recipe)
+    for moment in itertools.count():
+        with freed_once_awaited(make(other, "/one")) if is_taken else nullcontext():
+            stack = interrupted_in(partial(use, recipe), moment)
+        if not stack:
+            break
+        if stack[1:] and all(name.rpartition(".")[2] in BEGINNINGS for name in stack[1:]):
+            end(recipe)
+        client.sync("/")
+        wait_for(lambda: not client.get_ephemerals(), WAIT_S, f"what was left in {stack} to go")
+        # In another thread: this one would be let in by a lock that it still has.
+        again = threading.Thread(target=use, args=(recipe,), daemon=True)
+        again.start()
+        again.join(WAIT_S)
+        assert not again.is_alive(), stack
+    assert moment >= 20
+    assert not losses
+
+
+@contextmanager
+def freed_once_awaited(holder: Recipe) -> Iterator[None]:
+    """Somebody else has it until one waits for it, or has given up."""
+    is_held, is_over, plain_wait = Flag(), Flag(), News.wait
+
+    def hold() -> None:
+        with holder:
+            is_held.set()
+            is_over.wait(WAIT_S)
+
+    def wait(news: News, timeout_s: float | None) -> bool:
+        is_over.set()
+        return plain_wait(news, timeout_s)
+
+    thread = threading.Thread(target=hold)
+    thread.start()
+    assert is_held.wait(WAIT_S)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(News, "wait", wait)
+        yield
+    is_over.set()
+    thread.join()

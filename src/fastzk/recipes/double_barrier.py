@@ -41,7 +41,8 @@ class DoubleBarrier:
         self._data = data_of(identifier)
         self._ready = paths.join(path, _READY)
         self._name = uuid4().hex
-        self._turn = threading.Lock()  # of the one who enters
+        self._guard = threading.Lock()
+        self._entering: object = None  # stands for the call that does
 
     def enter(self, timeout: float | None = None) -> bool:
         """Waits until all have come, through lost connections and sessions; False when they have not after so many seconds, and
@@ -49,18 +50,28 @@ class DoubleBarrier:
 
         Raises RuntimeError when it would have to wait in a function that the client calls, or another thread enters with this
         object, and what a Client's calls raise."""
-        return wait_through(self.enter_steps(timeout))
+        name = self._name
+        try:
+            return wait_through(self.enter_steps(timeout))
+        except BaseException:  # it may have come after the last step
+            if self._entering is None and self._name != name:
+                self.vanish()
+            raise
 
     def enter_steps(self, timeout: float | None = None) -> Steps[bool]:
         """As enter(), in steps."""
-        if not self._turn.acquire(blocking=False):
-            raise RuntimeError(
-                f"this member is entering the barrier {self.path} already: each thread or task needs a member of its own"
-            )
+        call = object()
         try:
+            with self._guard:
+                if self._entering is not None:
+                    raise RuntimeError(
+                        f"this member is entering the barrier {self.path} already: each thread or task needs a member of its own"
+                    )
+                self._entering = call
             return (yield from self._enter_steps(timeout))
         finally:
-            self._turn.release()
+            if self._entering is call:
+                self._entering = None
 
     def _enter_steps(self, timeout: float | None) -> Steps[bool]:
         ends = None if timeout is None else time.monotonic() + timeout
@@ -86,7 +97,11 @@ class DoubleBarrier:
     def leave(self, timeout: float | None = None) -> bool:
         """Waits until all who are there have left or died; False when they have not after so many seconds.  This one has left in
         either case.  Raises as enter() does."""
-        return wait_through(self.leave_steps(timeout))
+        try:
+            return wait_through(self.leave_steps(timeout))
+        except BaseException:  # it may have come before the first step
+            self.vanish()
+            raise
 
     def leave_steps(self, timeout: float | None = None) -> Steps[bool]:
         """As leave(), in steps."""

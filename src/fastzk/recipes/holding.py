@@ -79,6 +79,9 @@ class Hold:
         self._name = name
         self._session_id = session_id
         self._listener: LossListener | None = listener
+
+    def begin(self) -> None:
+        """Its holder has it at hand, and will end() it whatever happens: from now on a loss is told."""
         _beginners.add(self)
 
     @property

@@ -13,7 +13,9 @@ number higher than that of every holder before it: what is outside of these serv
 As soon as its client hears of the loss, `is_acquired` is False and listeners are told.  A process that dies frees its locks when
 its session times out; one that ends in order, at once.
 
-Rule: a lock belongs to the thread that took it, which may take it again (like threading.RLock)."""
+Rule: a lock belongs to the thread that took it, which may take it again (like threading.RLock).
+Rule: Python raises a Ctrl-C where a function begins, where one of C returns, and where a loop turns.  What is to be given back is
+written down before such a moment, and forgotten after it."""
 
 import threading
 import time
@@ -116,29 +118,31 @@ class Lock:
         if timeout is not None and timeout <= 0:
             raise ValueError(f"timeout {timeout!r} leaves no time to ask: blocking=False takes the lock if it is free")
         ends = time.monotonic() + timeout if timeout is not None and blocking else None
-        if self._owner is threading.current_thread():
+        thread = threading.current_thread()
+        if self._owner is thread:
             hold = self._hold
             assert hold is not None, "its owner has taken it"
             if hold.is_lost:
                 raise SessionExpiredError(f"the lock {hold.loss()}; release it first")
             self._depth += 1
             return True
-        if not self._turn.acquire(blocking, -1 if ends is None or timeout is None else timeout):
-            if blocking:
-                raise self._late(timeout)
-            return False
-        is_taken = False
+        has_turn: list[bool] = []
         try:
-            is_taken = wait_through(self.take(blocking, ends))
-            if is_taken:
-                self._owner, self._depth = threading.current_thread(), 1
+            # The answer is in the list before a Ctrl-C can be raised; an assignment would lose it.
+            has_turn.extend(map(self._turn.acquire, [blocking], [-1 if ends is None or timeout is None else timeout]))
+            if has_turn == [False] and blocking:
+                raise ClientTimeoutError
+            if has_turn == [True] and wait_through(self.take(blocking, ends)):
+                self._owner, self._depth = thread, 1
         except ClientTimeoutError:
             raise self._late(timeout) from None
         finally:
-            if not is_taken:
-                self.give_back()  # of use when the waiting itself was interrupted
-                self._turn.release()
-        return is_taken
+            if has_turn == [True] and self._owner is not thread:
+                try:
+                    self.give_back()  # of use when it was interrupted
+                finally:
+                    self._turn.release()
+        return self._owner is thread
 
     def release(self) -> bool:
         """Gives the lock back, once it was released as often as it was acquired.  False when nobody has it here.
@@ -155,6 +159,9 @@ class Lock:
             self._owner = None
             try:
                 self.give_back()
+            except BaseException:
+                self.give_back()
+                raise
             finally:
                 self._turn.release()
         return True
@@ -175,7 +182,7 @@ class Lock:
     def __enter__(self) -> int:
         """Takes the lock and gives the fencing token."""
         self.acquire()
-        return self.token
+        return self._hold.czxid if self._hold is not None else 0  # no call: an interrupted one would be followed by no __exit__()
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
         self.release()
@@ -186,15 +193,18 @@ class Lock:
         """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised."""
         pauses = Pauses(self.client)
         while True:
-            place = Place(self.client, self.path, self._kind, self._in_the_way, self._data)
+            place = self._place = Place(self.client, self.path, self._kind, self._in_the_way, self._data)
             try:
                 if (yield from self._come_first(place, blocking, ends)):
-                    self._place, self._hold = place, place.hold(self.path, self._listeners.tell)
+                    self._hold = place.hold(self.path, self._listeners.tell)
+                    self._hold.begin()
                     return True
                 place.leave()
+                self._place = None
                 return False
             except BaseException as error:
-                place.abandon()
+                self._let_go()
+                self.give_back()
                 if not blocking or isinstance(error, ConnectionClosedError) or not isinstance(error, _LOST_PLACE):
                     raise
                 is_away = isinstance(error, ConnectionLoss)
@@ -202,12 +212,22 @@ class Lock:
                 yield from pauses.pause(self.news, f"the lock {self.path}", ends)
 
     def give_back(self) -> None:
-        """Gives back what take() took, if it did."""
-        place, hold, self._place, self._hold = self._place, self._hold, None, None
+        """Gives back what take() took, if it did.  After one that has raised, it does the rest without waiting."""
+        place = self._place
+        if place is not None:
+            if self._let_go():
+                place.leave()
+            else:
+                place.abandon()
+            self._place = None
+
+    def _let_go(self) -> bool:
+        """The lock is not held any more, though its place may be there still; False when it was not."""
+        hold = self._hold
         if hold is not None:
             hold.end()
-        if place is not None:
-            place.leave()
+            self._hold = None
+        return hold is not None
 
     def _come_first(self, place: Place, blocking: bool, ends: float | None) -> Steps[bool]:
         """Lines up and waits; False when it would have to wait."""

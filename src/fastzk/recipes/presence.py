@@ -48,9 +48,14 @@ class Presence:
 
     def leave(self) -> bool:
         """Removes it; False when it was not there."""
-        with self._lock:
-            self.is_wanted = False
-        return delete_surely(self._client, self._znode)
+        try:
+            with self._lock:
+                self.is_wanted = False
+            return delete_surely(self._client, self._znode)
+        except BaseException:  # Ctrl-C, or the end of a lead
+            if not self.is_wanted:
+                delete_later(self._client, self._znode)
+            raise
 
     def _enter(self) -> AsyncResult[str]:
         created = self._client.create_async(self._znode, self._data, ephemeral=True, makepath=True)

@@ -13,6 +13,7 @@ and is lost as a lock is: with its session, or when an administrator removes its
 Rule: a lease is made only while its maker is still the first in the line, in one transaction.  So one who slept there through the
 end of his session cannot make one too many."""
 
+import threading
 import time
 from types import TracebackType
 from uuid import uuid4
@@ -51,8 +52,9 @@ class Semaphore:
         self.max_leases = max_leases
         self._identifier = data_of(identifier)
         # Of each acquire() that waits, its place in the line.
-        self._waiting: list[Lock] = []
+        self._waiting: set[Lock] = set()
         self._leases: list[Hold] = []
+        self._guard = threading.Lock()  # of who changes them
         self._listeners = LossListeners()
 
     @property
@@ -76,48 +78,71 @@ class Semaphore:
         number of leases; RuntimeError when it would have to wait in a function that the client calls; and what a Client's calls
         raise."""
         ends = time.monotonic() + timeout if timeout is not None and blocking else None
+        tried: list[str] = []
         try:
-            return wait_through(self.take(blocking, ends))
+            return wait_through(self._take(tried, blocking, ends))
         except ClientTimeoutError:
             raise LockTimeout(f"no lease of {self.path} was free within {timeout} s") from None
+        except BaseException:  # it may have come after the last step
+            self._abandon(tried)
+            raise
 
     def take(self, blocking: bool = True, ends: float | None = None) -> Steps[bool]:
         """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised."""
+        return self._take([], blocking, ends)
+
+    def _take(self, tried: list[str], blocking: bool, ends: float | None) -> Steps[bool]:
+        """tried: takes the path of each lease before it is asked for."""
         line = Lock(self.client, f"{self.path}-__lock__", self._identifier)
         pauses = Pauses(self.client)
-        made: list[Hold] = []
-        self._waiting.append(line)
         try:
+            self._waiting.add(line)
             while True:
                 try:
                     self._agree()
                     try:
-                        if (yield from line.take(blocking, ends)):
-                            yield from self._wait_for_lease(line, made, blocking, ends)
+                        is_first = yield from line.take(blocking, ends)
+                        return is_first and (yield from self._wait_for_lease(line, tried, blocking, ends))
                     finally:
                         line.give_back()
-                    self._leases += made
-                    return bool(made)
                 except (ConnectionLoss, SessionExpiredError) as error:
                     if not blocking or isinstance(error, ConnectionClosedError):
                         raise
+                self._abandon(tried)
                 yield from pauses.pause(line.news, f"a lease of {self.path}", ends)
         except BaseException:  # Ctrl-C, or the end of a lead: the caller does not know of a lease
-            for lease in made:
-                lease.end()
-                delete_later(self.client, lease.path)
+            line.give_back()
+            self._abandon(tried)
             raise
         finally:
-            self._waiting.remove(line)
+            self._waiting.discard(line)
+
+    def _abandon(self, tried: list[str]) -> None:
+        """Gives up leases that may have been made, without waiting, and empties the list."""
+        with self._guard:
+            for lease in [each for each in self._leases if each.path in tried]:
+                lease.end()
+                self._leases.remove(lease)
+        for path in tried:
+            delete_later(self.client, path)
+        tried.clear()
 
     def release(self) -> bool:
         """Gives a lease back; False when there is none.  Without a connection it is done as soon as there is one."""
+        lease = None
         try:
-            lease = self._leases.pop()
-        except IndexError:
-            return False
-        lease.end()
-        delete_surely(self.client, lease.path)
+            with self._guard:
+                if not self._leases:
+                    return False
+                lease = self._leases[-1]
+                del self._leases[-1]
+            lease.end()
+            delete_surely(self.client, lease.path)
+        except BaseException:
+            if lease is not None:
+                lease.end()
+                delete_later(self.client, lease.path)
+            raise
         return True
 
     def cancel(self) -> None:
@@ -154,34 +179,33 @@ class Semaphore:
             except BadVersionError:
                 continue  # another one was faster
 
-    def _wait_for_lease(self, line: Lock, made: list[Hold], blocking: bool, ends: float | None) -> Steps[None]:
-        """As the first in the line.  made: takes the lease, unless there is none and nobody is to wait."""
+    def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None) -> Steps[bool]:
+        """As the first in the line.  False when none is free and nobody is to wait."""
         with line.news:
             while True:
                 line.news.begin(f"a lease of {self.path}")
                 taken = self.client.get_children(self.path, watch=line.news.at(self.client, self.path) if blocking else None)
                 if len(taken) < self.max_leases:
-                    made.append(self._make_lease(line))
-                    return
+                    tried.append(paths.join(self.path, uuid4().hex))
+                    self._make_lease(line, tried[-1])
+                    return True
                 if not blocking:
-                    return
+                    return False
                 check_may_wait(self.client, f"all leases of {self.path} are taken")
                 yield line.news, left_until(ends)
 
-    def _make_lease(self, line: Lock) -> Hold:
-        path = paths.join(self.path, uuid4().hex)
+    def _make_lease(self, line: Lock, path: str) -> None:
         session_id = self.client.session_id
         transaction = self.client.transaction()
         transaction.check(line.znode, ANY_VERSION)
         transaction.create(path, self._identifier, ephemeral=True)
-        try:
-            committed = transaction.commit_async()
-            checked, made = committed.get()
-        except BaseException:
-            delete_later(self.client, path)
-            raise
+        committed = transaction.commit_async()
+        checked, made = committed.get()
         if isinstance(checked, NoNodeError):
             raise SessionExpiredError(f"the place in the line of {self.path} is gone")
         if isinstance(made, Exception):
             raise made
-        return Hold(self.client, self.path, path, committed.zxid, session_id, self._listeners.tell)
+        lease = Hold(self.client, self.path, path, committed.zxid, session_id, self._listeners.tell)
+        with self._guard:
+            self._leases.append(lease)
+        lease.begin()
