@@ -14,7 +14,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.client.flag import Flag
-from fastzk.recipes import DoubleBarrier, Lock, Party, ReadLock, Semaphore
+from fastzk.recipes import DoubleBarrier, Lock, LockingQueue, Party, ReadLock, Semaphore
 from fastzk.recipes.waiting import News
 from fastzk.testing.ensemble import wait_for
 from support.interrupting import interrupted_in
@@ -112,6 +112,27 @@ def test_between_any_two_steps(
         assert not again.is_alive(), stack
     assert moment >= 20
     assert not losses
+
+
+def test_an_item_is_consumed_or_given_again(clients: tuple[Client, Client]) -> None:
+    queue = LockingQueue(clients[0], "/queue")
+
+    def work() -> None:
+        assert queue.get() == queue.get() == b"item"
+        assert queue.holds_lock()
+        assert queue.consume()
+
+    queue.put(b"item")
+    work()
+    for moment in itertools.count():
+        queue.put(b"item")
+        if not (stack := interrupted_in(work, moment)):
+            break
+        clients[0].sync("/")
+        if len(queue):
+            assert queue.get(0) == b"item", stack
+            assert queue.consume(), stack
+    assert moment >= 100
 
 
 @contextmanager

@@ -103,12 +103,14 @@ class LockingQueue:
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
         owner = threading.current_thread()
-        taker, item = self.takers.begin(owner), None
+        taker = self.takers.begin(owner)
         try:
             item = wait_through(taker.get_steps(timeout))
-            return item
-        finally:
             self.takers.end(owner, taker, item)
+        except BaseException:
+            self.takers.end(owner, taker, None)
+            raise
+        return item
 
     def holds_lock(self, item: bytes | None = None) -> bool:
         """True while there is an item that this thread has reserved, and nobody else can get."""

@@ -172,7 +172,7 @@ class Taker:
     def _write_end(self, is_done: bool) -> bool:
         if self._reserved is None and not self._resume():
             return False
-        reserved, self._reserved = self._reserved, None
+        reserved = self._reserved
         assert reserved is not None, "it was there, or is again"
         transaction = self.client.transaction()
         entry = paths.join(self._entries, reserved.name)
@@ -181,14 +181,14 @@ class Taker:
         else:
             transaction.check(entry, reserved.version)
         transaction.delete(paths.join(self._taken, reserved.name))
-        return self._commit(transaction, reserved.name) is None
+        return self._commit(transaction, reserved.name, None) is None
 
-    def _commit(self, transaction: TransactionRequest, name: str) -> Exception | None:
-        """What it has failed with; if nobody knows whether it was done, the next get() finds out."""
-        self._unsure = name
-        results = transaction.commit()
-        self._unsure = ""
-        return fault_of(results)
+    def _commit(self, transaction: TransactionRequest, name: str, then: _Reserved | None) -> Exception | None:
+        """What it has failed with; if nobody knows whether it was done, the next get() finds out.  then: what is reserved by it."""
+        self._reserved, self._unsure = None, name
+        fault = fault_of(transaction.commit())
+        self._reserved, self._unsure = then if fault is None else None, ""
+        return fault
 
     def _resume(self) -> bool:
         """Takes up the item that may be reserved; False when it is not."""
@@ -233,13 +233,10 @@ class Taker:
         transaction = self.client.transaction()
         transaction.set_data(entry, value, stat.version)
         transaction.create(paths.join(self._taken, name), self._id, ephemeral=True)
-        fault = self._commit(transaction, name)
-        if fault is not None:
-            if isinstance(fault, _RACES):
-                return False
+        fault = self._commit(transaction, name, _Reserved(name, value, stat.version + 1))
+        if fault is not None and not isinstance(fault, _RACES):
             raise fault
-        self._reserved = _Reserved(name, value, stat.version + 1)
-        return True
+        return fault is None
 
 
 class _Taken(NamedTuple):
@@ -266,18 +263,29 @@ class Takers:
 
     def begin(self, owner: object) -> Taker:
         """Whose get_steps() are to be taken; end() must follow, or a release()."""
-        with self._lock:
-            self._known.add(owner)
-            for taken in self._taken:
-                if taken.owner is owner:
-                    self._taken.remove(taken)
-                    return taken.taker
-            self._is_shared |= bool(self._taken)
-            return self._unheard.pop() if self._unheard else self._new()
+        taker = None
+        try:
+            with self._lock:
+                self._known.add(owner)
+                for taken in self._taken:
+                    if taken.owner is owner:
+                        taker = taken.taker
+                        self._taken.remove(taken)
+                        return taker
+                self._is_shared |= bool(self._taken)
+                taker = self._unheard[-1] if self._unheard else self._new()
+                del self._unheard[-1:]
+                return taker
+        except BaseException:  # Ctrl-C, or the end of a lead
+            if taker is not None:
+                self.end(owner, taker, None)
+            raise
 
     def end(self, owner: object, taker: Taker, item: bytes | None) -> None:
-        """What they gave; None when they failed."""
+        """What they gave; None when they failed.  After one that was interrupted it does the rest."""
         with self._lock:
+            if taker in self._unheard or any(taken.taker is taker for taken in self._taken):
+                return
             self._is_shared |= any(taken.owner is not owner for taken in self._taken)
             if item is not None:
                 self._taken.append(_Taken(owner, taker, item))
@@ -309,13 +317,17 @@ class Takers:
     def _finish(self, taken: _Taken | None, how: Callable[[Taker], bool]) -> bool:
         if taken is None:
             return False
-        with self._lock:
-            if taken not in self._taken:
-                return False  # another call is about to finish it
-            self._taken.remove(taken)
+        is_ours = False
         try:
+            with self._lock:
+                if taken not in self._taken:
+                    return False  # another call is about to finish it
+                is_ours = True
+                self._taken.remove(taken)
             return how(taken.taker)
         finally:
-            if taken.taker.may_have:
+            if is_ours:
                 with self._lock:
-                    self._taken.append(taken)
+                    self._taken.append(taken)  # before the look, in which a Ctrl-C may come
+                    if not taken.taker.may_have:
+                        self._taken.pop()
