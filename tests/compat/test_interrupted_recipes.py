@@ -1,7 +1,7 @@
 """Goal: a thread that is ended in a recipe's `with`, by Ctrl-C or the end of a lead, leaves nothing that others would wait for.
 
 Method: such an exception comes when the thread is back from the client.  So it is raised at the first such moment, then at the
-second, and so on, each time after all that was asked has been done and told.  And it is raised between any two of its own steps."""
+second, and so on, after all that was asked has been done and told, or before.  And between any two of the recipe's own steps."""
 
 import itertools
 import threading
@@ -35,14 +35,15 @@ def let_settle(client: Client) -> None:
         assert is_told.wait(WAIT_S)
 
 
-def is_interrupted(client: Client, recipe: Recipe, moment: int) -> bool:
+def is_interrupted(client: Client, recipe: Recipe, moment: int, is_settled: bool) -> bool:
     """False when it has fewer moments."""
     moments, thread = itertools.count(), threading.current_thread()
 
     def interrupting(call: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         given = call(*arguments, **options)
         if threading.current_thread() is thread and next(moments) == moment:
-            let_settle(client)
+            if is_settled:
+                let_settle(client)
             raise KeyboardInterrupt
         return given
 
@@ -58,13 +59,26 @@ def is_interrupted(client: Client, recipe: Recipe, moment: int) -> bool:
 
 
 @pytest.mark.parametrize("make", [Lock, ReadLock, Semaphore, Party, lambda client, path: DoubleBarrier(client, path, 1)])
-def test_nothing_is_left_held(clients: tuple[Client, Client], make: Callable[[Client, str], Recipe]) -> None:
+@pytest.mark.parametrize("is_settled", [True, False], ids=["answered", "on its way"])
+def test_nothing_is_left_held(clients: tuple[Client, Client], make: Callable[[Client, str], Recipe], is_settled: bool) -> None:
     client = clients[0]
     for moment in itertools.count():
-        if not is_interrupted(client, make(client, f"/{moment}"), moment):
+        if not is_interrupted(client, make(client, f"/{moment}"), moment, is_settled):
             break
         let_settle(client)
         wait_for(lambda: not client.get_ephemerals(), WAIT_S, f"what was left at moment {moment} to go")
+    assert moment >= 2
+
+
+def test_a_member_joins_again_at_once(clients: tuple[Client, Client]) -> None:
+    client = clients[0]
+    for moment in itertools.count():
+        party = Party(client, f"/{moment}/new", "member")
+        if not is_interrupted(client, party, moment, is_settled=False):
+            break
+        party.join()
+        let_settle(client)
+        assert list(party) == ["member"]
     assert moment >= 2
 
 

@@ -14,9 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from fastzk import Client
+from fastzk import Client, limits
 from fastzk.client.aio import AsyncClient
 from fastzk.defs import KeeperState
+from fastzk.errors import LockTimeout
+from fastzk.recipes import Semaphore, aio
 from fastzk.testing.ensemble import Ensemble, wait_for
 from support.interrupting import Interrupt, interrupted_in
 
@@ -43,12 +45,12 @@ def standing_still(node: Ensemble) -> Iterator[None]:
         timer.join()
 
 
-def interrupt(call: Callable[[], object]) -> None:
+def interrupt(call: Callable[[], object], after_s: float = INTERRUPT_S) -> None:
     def on_signal(number: int, frame: object) -> None:
         raise Interrupt
 
     before = signal.signal(signal.SIGUSR1, on_signal)
-    threading.Timer(INTERRUPT_S, signal.pthread_kill, (threading.get_ident(), signal.SIGUSR1)).start()
+    threading.Timer(after_s, signal.pthread_kill, (threading.get_ident(), signal.SIGUSR1)).start()
     try:
         with pytest.raises(Interrupt):
             call()
@@ -97,6 +99,44 @@ def test_between_any_two_steps_of_a_life(node: Ensemble) -> None:
         assert client.client_state is KeeperState.CLOSED, stack
     assert moment >= 100
     wait_for(lambda: all(now <= then for now, then in zip(in_use(), before, strict=True)), WAIT_S, "descriptors and threads to go")
+
+
+@pytest.mark.parametrize("how", ["Ctrl-C", "timeout"])
+def test_a_semaphore_does_not_wait_on_for_a_server_that_hangs(node: Ensemble, how: str) -> None:
+    engine = node.node(1).engine_pid()
+    with Client(node.native_hosts) as client, Client(node.native_hosts) as other, Semaphore(other, f"/{how}"):
+        semaphore = Semaphore(client, f"/{how}")
+        stop = threading.Timer(STILL_S / 2, os.kill, (engine, signal.SIGSTOP))
+        goes_on = threading.Timer(WAIT_S, os.kill, (engine, signal.SIGCONT))
+        stop.start()
+        goes_on.start()
+        if how == "Ctrl-C":
+            interrupt(semaphore.acquire, STILL_S)
+        else:
+            with pytest.raises(LockTimeout):
+                semaphore.acquire(timeout=STILL_S)
+        was_hanging = goes_on.is_alive()
+        goes_on.cancel()
+        stop.join()
+        os.kill(engine, signal.SIGCONT)
+        assert was_hanging
+        wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "its place in the line to go")
+
+
+def test_acquires_that_were_cancelled_before_they_began_are_not_made(node: Ensemble) -> None:
+    async def run() -> None:
+        async with AsyncClient(node.native_hosts) as client:
+            await client.ensure_path("/cancelled")
+            with standing_still(node):
+                tasks = [asyncio.create_task(aio.Lock(client, "/cancelled").acquire()) for _ in range(100)]
+                await asyncio.sleep(0)
+                for task in tasks:
+                    task.cancel()
+                await asyncio.wait(tasks)
+            async with aio.Lock(client, "/cancelled"):
+                assert (await client.exists("/cancelled")).cversion <= 2 * limits.CALL_THREADS_MAX + 1
+
+    asyncio.run(run())
 
 
 def test_a_start_waits_for_a_stop_that_was_cancelled(node: Ensemble) -> None:

@@ -75,6 +75,7 @@ class Place:
             return self._enter(timeout_s)
 
     def _enter(self, timeout_s: float | None) -> str | None:
+        self.znode = ""
         # One round trip: the server lists what there is once the place is taken.
         created = self._client.create_async(
             paths.join(self._path, self._name), self._data, ephemeral=True, sequence=True, include_data=True
@@ -144,6 +145,9 @@ class Place:
 
     def abandon(self) -> None:
         """The same without waiting, and also when nobody knows whether the place was taken: done as soon as it can be."""
+        if self.znode:
+            delete_later(self._client, self.path)
+            return
         # A server that is behind would not see what was made a moment ago, hence linearizable.
         self._client.get_children_async(self._path, linearizable=True).rawlink(self._on_listed)
 

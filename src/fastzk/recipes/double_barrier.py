@@ -21,7 +21,7 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.errors import BadVersionError, NodeExistsError, NoNodeError
 from fastzk.recipes.waiting import News, Steps, check_may_wait, wait_through
-from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely
+from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, with_parents
 
 _READY = "ready"
 
@@ -123,13 +123,11 @@ class DoubleBarrier:
         if not is_last:
             delete_surely(self.client, self._znode)
             return (yield from self._wait_gone(others, since, ends))
-        try:
-            is_over = yield from self._wait_gone(others[::-1], since, ends)
-            if is_over and ready is not None:
-                self.client.retry(self._close, ready.version)
-            return is_over
-        finally:
-            delete_surely(self.client, self._znode)
+        is_over = yield from self._wait_gone(others[::-1], since, ends)
+        if is_over and ready is not None:
+            self.client.retry(self._close, ready.version)
+        delete_surely(self.client, self._znode)
+        return is_over
 
     def __enter__(self) -> None:
         self.enter()
@@ -149,7 +147,9 @@ class DoubleBarrier:
             # The others wait for this member's znode, if somebody removes it.
             own = self.client.exists(self._znode, watch=news.at(self.client, self._znode))
             if own is None:  # not yet, or not any more: it went with its session
-                _, own = self.client.create(self._znode, self._data, ephemeral=True, makepath=True, include_data=True)
+                _, own = with_parents(
+                    self.client, self._znode, lambda: self.client.create(self._znode, self._data, ephemeral=True, include_data=True)
+                )
             ready = self.client.exists(self._ready, watch=news.at(self.client, self._ready))
             if ready is not None and ready.mzxid > own.czxid:
                 break

@@ -19,6 +19,7 @@ written down before such a moment, and forgotten after it."""
 
 import threading
 import time
+from collections.abc import Callable
 from types import TracebackType
 from typing import ClassVar
 
@@ -139,7 +140,7 @@ class Lock:
         finally:
             if has_turn == [True] and self._owner is not thread:
                 try:
-                    self.give_back()  # of use when it was interrupted
+                    self.abandon()  # of use when it was interrupted
                 finally:
                     self._turn.release()
         return self._owner is thread
@@ -160,7 +161,7 @@ class Lock:
             try:
                 self.give_back()
             except BaseException:
-                self.give_back()
+                self.abandon()
                 raise
             finally:
                 self._turn.release()
@@ -203,8 +204,7 @@ class Lock:
                 self._place = None
                 return False
             except BaseException as error:
-                self._let_go()
-                self.give_back()
+                self.abandon()
                 if not blocking or isinstance(error, ConnectionClosedError) or not isinstance(error, _LOST_PLACE):
                     raise
                 is_away = isinstance(error, ConnectionLoss)
@@ -212,22 +212,21 @@ class Lock:
                 yield from pauses.pause(self.news, f"the lock {self.path}", ends)
 
     def give_back(self) -> None:
-        """Gives back what take() took, if it did.  After one that has raised, it does the rest without waiting."""
-        place = self._place
-        if place is not None:
-            if self._let_go():
-                place.leave()
-            else:
-                place.abandon()
-            self._place = None
+        """Gives back what take() took, if it did."""
+        self._end(Place.leave)
 
-    def _let_go(self) -> bool:
-        """The lock is not held any more, though its place may be there still; False when it was not."""
-        hold = self._hold
+    def abandon(self) -> None:
+        """The same without waiting, and also what a take() or give_back() has left that was interrupted."""
+        self._end(Place.abandon)
+
+    def _end(self, leave: Callable[[Place], None]) -> None:
+        place, hold = self._place, self._hold
         if hold is not None:
             hold.end()
             self._hold = None
-        return hold is not None
+        if place is not None:
+            leave(place)
+            self._place = None
 
     def _come_first(self, place: Place, blocking: bool, ends: float | None) -> Steps[bool]:
         """Lines up and waits; False when it would have to wait."""

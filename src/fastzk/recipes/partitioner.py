@@ -39,7 +39,7 @@ from fastzk.defs import ClientState
 from fastzk.errors import CancelledError, SessionExpiredError
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.waiting import check_may_wait
-from fastzk.recipes.znodes import Identifier, data_of, delete_surely
+from fastzk.recipes.znodes import Identifier, data_of, delete_later, delete_surely, with_parents
 
 # Of an identifier, those of all members, and all items: the items that are its.  All members must use the same one.
 PartitionFunction = Callable[[str, list[str], Collection[Any]], list[Any]]
@@ -94,7 +94,11 @@ class SetPartitioner:
         # The lock that the thread waits for.
         self._wanted: Lock | None = None
         self._znode = paths.join(self._party, f"{uuid4().hex}-{self._identifier}")
-        client.create(self._znode, ephemeral=True, makepath=True)
+        try:
+            with_parents(client, self._znode, lambda: client.create(self._znode, ephemeral=True))
+        except BaseException:  # it may be there, and its share would be nobody's
+            delete_later(client, self._znode)
+            raise
         client.add_listener(self._on_state)
         self._thread = threading.Thread(target=self._run, name="fastzk-partitioner", daemon=True)
         self._thread.start()

@@ -14,7 +14,7 @@ from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import KeeperState
 from fastzk.errors import ConnectionClosedError, ConnectionLoss, FastzkError, NodeExistsError, SessionExpiredError
 from fastzk.recipes.away import when_back
-from fastzk.recipes.znodes import delete_later, delete_surely
+from fastzk.recipes.znodes import delete_later, delete_surely, with_parents
 
 
 class Presence:
@@ -35,8 +35,7 @@ class Presence:
                 if self.is_wanted:
                     return
                 self.is_wanted = True
-                created = self._enter()
-            created.get()
+            with_parents(self._client, self._znode, lambda: self._enter(makepath=False).get())
         except FastzkError:
             self.is_wanted = False
             raise
@@ -57,8 +56,8 @@ class Presence:
                 delete_later(self._client, self._znode)
             raise
 
-    def _enter(self) -> AsyncResult[str]:
-        created = self._client.create_async(self._znode, self._data, ephemeral=True, makepath=True)
+    def _enter(self, *, makepath: bool) -> AsyncResult[str]:
+        created = self._client.create_async(self._znode, self._data, ephemeral=True, makepath=makepath)
         created.rawlink(self._on_entered)
         return created
 
@@ -90,4 +89,4 @@ class Presence:
                 and not isinstance(error, ConnectionClosedError)
                 and (error is None or isinstance(error, SessionExpiredError))
             ):
-                self._enter()
+                self._enter(makepath=True)

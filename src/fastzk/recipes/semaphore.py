@@ -99,20 +99,20 @@ class Semaphore:
             self._waiting.add(line)
             while True:
                 try:
-                    self._agree()
-                    try:
-                        is_first = yield from line.take(blocking, ends)
-                        return is_first and (yield from self._wait_for_lease(line, tried, blocking, ends))
-                    finally:
-                        line.give_back()
+                    self._agree(ends)
+                    is_first = yield from line.take(blocking, ends)
+                    is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends))
+                    line.give_back()
+                    return is_taken
                 except (ConnectionLoss, SessionExpiredError) as error:
                     if not blocking or isinstance(error, ConnectionClosedError):
                         raise
                 self._abandon(tried)
+                line.abandon()
                 yield from pauses.pause(line.news, f"a lease of {self.path}", ends)
         except BaseException:  # Ctrl-C, or the end of a lead: the caller does not know of a lease
-            line.give_back()
             self._abandon(tried)
+            line.abandon()
             raise
         finally:
             self._waiting.discard(line)
@@ -163,19 +163,19 @@ class Semaphore:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
         self.release()
 
-    def _agree(self) -> None:
+    def _agree(self, ends: float | None) -> None:
         """Sees that all mean the same number; the first one writes it down."""
         wanted = b"%d" % self.max_leases
         while True:
             try:
-                found, stat = self.client.get(self.path)
+                found, stat = self.client.get(self.path, timeout=left_until(ends))
                 if not found:
-                    self.client.set(self.path, wanted, stat.version)
+                    self.client.set(self.path, wanted, stat.version, timeout=left_until(ends))
                 elif found.isdigit() and found != wanted:
                     raise ValueError(f"{self.path} has {int(found)} leases, not {self.max_leases}")
                 return
             except NoNodeError:
-                self.client.ensure_path(self.path)
+                self.client.ensure_path(self.path, timeout=left_until(ends))
             except BadVersionError:
                 continue  # another one was faster
 
@@ -184,23 +184,24 @@ class Semaphore:
         with line.news:
             while True:
                 line.news.begin(f"a lease of {self.path}")
-                taken = self.client.get_children(self.path, watch=line.news.at(self.client, self.path) if blocking else None)
+                watch = line.news.at(self.client, self.path) if blocking else None
+                taken = self.client.get_children(self.path, watch=watch, timeout=left_until(ends))
                 if len(taken) < self.max_leases:
                     tried.append(paths.join(self.path, uuid4().hex))
-                    self._make_lease(line, tried[-1])
+                    self._make_lease(line, tried[-1], left_until(ends))
                     return True
                 if not blocking:
                     return False
                 check_may_wait(self.client, f"all leases of {self.path} are taken")
                 yield line.news, left_until(ends)
 
-    def _make_lease(self, line: Lock, path: str) -> None:
+    def _make_lease(self, line: Lock, path: str, timeout_s: float | None) -> None:
         session_id = self.client.session_id
         transaction = self.client.transaction()
         transaction.check(line.znode, ANY_VERSION)
         transaction.create(path, self._identifier, ephemeral=True)
         committed = transaction.commit_async()
-        checked, made = committed.get()
+        checked, made = committed.get(timeout=timeout_s)
         if isinstance(checked, NoNodeError):
             raise SessionExpiredError(f"the place in the line of {self.path} is gone")
         if isinstance(made, Exception):

@@ -1,9 +1,9 @@
-"""What the recipes have in common: reading what others say of themselves, and deleting for sure."""
+"""What the recipes have in common: reading what others say of themselves, making with parents, and deleting for sure."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from numbers import Integral, Real
-from typing import Any
+from typing import Any, TypeVar
 
 from fastzk import paths
 from fastzk.client.client import Client
@@ -13,6 +13,7 @@ from fastzk.defs import ClientState
 from fastzk.errors import ConnectionLoss, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import when_back
 
+_T = TypeVar("_T")
 _NUMBERS: dict[type, type] = {int: Integral, float: Real}
 Identifier = str | bytes | None  # what somebody says of himself
 
@@ -49,6 +50,17 @@ def texts_of(client: Client, parent: str, names: Iterable[str]) -> list[str]:
         except NoNodeError:
             continue
     return found
+
+
+def with_parents(client: Client, path: str, create: Callable[[], _T]) -> _T:
+    """Calls what makes a znode, and once more with its parents, if they are missing.
+
+    Unlike makepath it does not go on when its caller was interrupted: what that one deletes then stays away."""
+    try:
+        return create()
+    except NoNodeError:
+        client.ensure_path(paths.parent_of(path))
+        return create()
 
 
 def delete_surely(client: Client, path: str) -> bool:

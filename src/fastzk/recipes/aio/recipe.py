@@ -85,6 +85,8 @@ async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | No
                 return cast(_T, outcome.value)
             has_come = await _hear(client, *outcome)
         except (asyncio.CancelledError, GeneratorExit):
+            if take_back is not keep:
+                step.cancel()  # one that has not begun would only be taken back, while others wait behind it
             client.threads.submit(_give_up, steps, step, take_back)
             raise
 
@@ -119,7 +121,8 @@ def _take_step(steps: Steps[Any], has_come: bool | None) -> tuple[News, float | 
 
 def _give_up(steps: Steps[_T], step: "Future[Any]", take_back: Callable[[_T | None], object]) -> None:
     """What this raises nobody hears: then the end of the session takes back the rest."""
-    is_done = step.exception() is None and isinstance(step.result(), _Done)  # waits for it; it has begun before this did
+    # Waits for it; it has begun before this did.
+    is_done = not step.cancelled() and step.exception() is None and isinstance(step.result(), _Done)
     steps.close()
     take_back(step.result().value if is_done else None)
 
