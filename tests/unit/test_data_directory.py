@@ -6,6 +6,7 @@ crash at every operation."""
 import errno
 import fcntl
 import os
+import pwd
 import subprocess
 import sys
 from contextlib import suppress
@@ -16,7 +17,7 @@ import pytest
 
 from fastzk.config import Address
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify
+from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify, whose_file
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import LogWriter, SegmentLog
@@ -256,6 +257,14 @@ def test_a_first_use_that_is_cut_short_is_begun_again(mode: CrashMode) -> None:
 def test_a_directory_that_is_not_writable_is_refused() -> None:
     """Sysfs lets nobody, not even root, make a directory."""
     refused(Path("/sys/fastzk"), "not writable")
+
+
+def test_a_file_of_somebody_else_is_told_with_its_owner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert whose_file(str(tmp_path)) == whose_file(None) == ""
+    owner = pwd.getpwuid(os.geteuid()).pw_name
+    monkeypatch.setattr(os, "geteuid", lambda: 54321)
+    for path in (tmp_path, tmp_path / "to be made"):
+        assert whose_file(str(path)).startswith(f": {tmp_path} belongs to {owner}, and this runs as user 54321")
 
 
 def test_a_beginning_that_was_interrupted_is_begun_again(tmp_path: Path) -> None:

@@ -172,7 +172,7 @@ def test_a_missing_segment_is_damage() -> None:
         names = disk.list(DIRECTORY)
         assert len(names) > 3
         disk.remove(f"{DIRECTORY}/{names[place]}")
-        with pytest.raises(LogDamaged, match="goes on from") as found:
+        with pytest.raises(LogDamaged, match=f"are missing before this segment: {names[place]} has gone") as found:
             SegmentLog.open(disk, DIRECTORY)
         assert found.value.file.endswith(names[place + 1])
 

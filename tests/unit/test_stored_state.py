@@ -6,6 +6,7 @@ Method: directories on a real disk.  A node that runs is one whose lock is held;
 import io
 import os
 import re
+import shutil
 import struct
 import threading
 import time
@@ -13,13 +14,20 @@ from pathlib import Path
 
 import pytest
 
+from fastzk._core.apply.blocks import check
+from fastzk._core.tree.reads import answer
 from fastzk.cli.connection import Connection
 from fastzk.cli.files import replacing
 from fastzk.cli.places import Place
 from fastzk.cli.program import run_line
 from fastzk.cli.stored import StoredConnection
+from fastzk.defs import OpCode
+from fastzk.node.process.recover import main as recover_command
 from fastzk.storage import stored_state
 from fastzk.storage.data_directory import DataDirectory
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.rebuild import restart_behind
+from fastzk.storage.segments import End
 from fastzk.storage.snapshot_file import HEADER_SIZE
 from fastzk.storage.stored_state import StateDamaged, read_state, write_state
 from support.snapshots import contents
@@ -117,6 +125,54 @@ def test_a_directory_without_data_is_told_from_one_with_it(tmp_path: Path) -> No
         with pytest.raises(StateDamaged, match=reason):
             read_state(str(tmp_path))
         DataDirectory.claim(str(tmp_path), NODE_ID, (1, 2, 3), MEMBERS.encode()).close()
+
+
+def test_a_directory_that_has_lost_all_is_not_called_new(tmp_path: Path) -> None:
+    path = make_directory(tmp_path / "data", committed_index=LAST, snapshots=(2,))
+    (snapshot,) = (path / "snapshots").iterdir()
+    snapshot.write_bytes(b"")
+    (path / "log" / "log.0000000000000001").unlink()
+    with pytest.raises(StateDamaged, match=f"was committed and stored here; {snapshot}: .*nothing here can be used: take another"):
+        read_state(str(path), is_salvage=True)
+
+
+@pytest.mark.parametrize(
+    ("names", "status", "told"),
+    [
+        (["vote"], 1, "vote: missing, though this node has been in use; only that file tells how far the log went"),
+        (["vote", "log/log.0000000000000001"], 1, "the newest writes may be missing"),
+        (["snapshots/snapshot.0000000000000005"], 0, "snapshot.0000000000000005: offset 0: .*; it was passed over"),
+    ],
+)
+def test_what_is_wrong_with_a_copy_is_told_though_it_can_be_read(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], names: list[str], status: int, told: str
+) -> None:
+    path = make_directory(tmp_path / "data", committed_index=LAST, snapshots=(1, 2))
+    for file in (path / name for name in names):
+        file.write_bytes(b"") if status == 0 else file.unlink()
+    servers = Connection(Place(""), 10.0, is_json=False)
+    for connection, line, wanted in (
+        (servers, f"backup {path} {tmp_path}/backup", status),
+        (StoredConnection(str(path), servers), "ls /app", 0),
+    ):
+        assert run_line(connection, line) == wanted
+        assert re.search(told, capsys.readouterr().err)
+    assert recover_command(["--data-dir", str(path), "--yes"]) == 0
+    assert re.search(f"WARNING .*{told}", capsys.readouterr().out)
+
+
+@pytest.mark.parametrize("log", ["gone", "begins later"])
+def test_a_snapshot_is_kept_when_no_log_goes_on_from_it(tmp_path: Path, capsys: pytest.CaptureFixture[str], log: str) -> None:
+    path = make_directory(tmp_path / "data", committed_index=LAST, snapshots=(1,))
+    shutil.rmtree(path / "log")
+    if log == "begins later":
+        (path / "log").mkdir()
+        restart_behind(RealDisk(), str(path / "log"), End.after(check(blocks()[1])))
+    with pytest.raises(StateDamaged, match=r"missing, though this node has been in use|the log begins behind entry 5"):
+        read_state(str(path))
+    assert recover_command(["--data-dir", str(path), "--yes"]) == 0
+    assert re.search("at least 3 committed entries are lost.*DAMAGED", capsys.readouterr().out, re.DOTALL)
+    assert answer(read_state(str(path)).arena, OpCode.EXISTS, b"/app")[0] == 0
 
 
 def test_each_region_of_a_backup_is_checked(tmp_path: Path) -> None:

@@ -44,7 +44,7 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
 
     One that is there is replaced once all is written.
 
-    Gives 1 when the node runs and is cut off, or its disk lags: FILE has what it had last."""
+    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last."""
     from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.steady_file import SteadyFile
     from fastzk.storage.stored_state import write_state
@@ -74,10 +74,16 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
         click.echo(f"fastzk: {text}", err=True)
     else:
         connection.say({"file": str(file), "znodes": znodes, "zxid": zxid, "time_ms": time_ms}, f"{file}: {text}")
+    return tell_faults(state)
+
+
+def tell_faults(state: "StoredState") -> int:
+    """Says what was wrong with a directory that was read all the same; gives 1 when writes may be missing by that, else 0."""
+    for warning in state.warnings():
+        click.echo(f"fastzk: {warning}", err=True)
     if state.is_cut_off:
         click.echo(CUT_OFF, err=True)
-        return 1
-    return 0
+    return 1 if state.is_cut_off or state.doubt else 0
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -97,6 +103,7 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
     path = str(config.data_dir)
     with making_directory(path):
         state = _given_state() if file == "-" else read_state(file)
+        tell_faults(state)
         members = replace(first_members(config), version=state.members.version + 1)
         znodes, time_ms = state.machine.counts["znodes"], state.end.last_time_ms
         if not restore_into(path, config.node_id, state, members, time.time()):

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.cli.backup import CUT_OFF
+from fastzk.cli.backup import tell_faults
 from fastzk.cli.connection import Connection, pass_connection
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
 
     Give each server of the new ensemble a copy of TARGET before the first one starts.
 
-    Gives 1 when the node runs and is cut off, or its disk lags: TARGET has what it had last."""
+    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: TARGET has what it had last."""
     from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.data_directory import IDENTITY_NAME
     from fastzk.storage.new_history import begin_history, epoch_above
@@ -72,10 +72,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
             "that servers can begin with later there is --restore",
             err=True,
         )
-    if state.is_cut_off:
-        click.echo(CUT_OFF, err=True)
-        return 1
-    return 0
+    return tell_faults(state)
 
 
 def _hints(contents: "Contents") -> Iterator[str]:

@@ -33,6 +33,8 @@ class StoredClient(Client):
         super().__init__()
         self.where = path
         self._state = read_state(path, is_salvage=True)
+        for warning in self._state.warnings():
+            click.echo(f"fastzk: {warning}", err=True)
         if self._state.damage is not None:
             click.echo(f"fastzk: {self._state.damage}; you see what stands before it", err=True)
 

@@ -21,6 +21,7 @@ the versions that would take those for damaged.  A directory that begins another
 import errno
 import fcntl
 import os
+import pwd
 import re
 import time
 from collections.abc import Iterator, Sequence
@@ -391,11 +392,32 @@ def lock(path: str) -> int:
     return fd
 
 
+def whose_file(path: object) -> str:
+    """For the end of a message that a file is denied: who owns it, or where it is to be made, if that is somebody else."""
+    if not isinstance(path, str):
+        return ""
+    for each in (path, os.path.dirname(path) or "."):
+        try:
+            owner, user = os.stat(each).st_uid, os.geteuid()
+        except OSError:
+            continue
+        told = f": {each} belongs to {_user_name(owner)}, and this runs as {_user_name(user)}; see `chown -R`"
+        return told if owner != user else ""
+    return ""
+
+
+def _user_name(uid: int) -> str:
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return f"user {uid}"
+
+
 def _explain(error: OSError) -> str:
     if error.errno in (errno.EWOULDBLOCK, errno.EAGAIN):
         return "in use by another process"
     if error.errno == errno.ENOTDIR:
         return "not a directory"
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
-        return "not writable"
+        return "not writable" + whose_file(error.filename)
     return (error.strerror or str(error)).lower()

@@ -388,6 +388,10 @@ class _SegmentScan:
             return False
         if start.last_index + 1 != self.first_index:
             raise self.damaged(0, f"the segment begins with index {start.last_index + 1}, its name says otherwise")
+        if found.segments and start.last_index > found.end.last_index:
+            first = found.end.last_index + 1
+            cause = f"{segment_name(first)} has gone, or the segment before it was cut short"
+            raise self.damaged(0, f"entries {first} to {start.last_index} are missing before this segment: {cause}")
         if found.segments and start != found.end:
             raise self.damaged(0, f"the segment goes on from {start}, the one before it ends at {found.end}")
         if self.first_index == 1 and start != End():

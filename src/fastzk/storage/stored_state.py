@@ -65,10 +65,14 @@ class StoredState:
     node_id: int = 0
     epoch: int = 0
     committed_index: int = 0
-    # Its files that are missing or damaged, and without which no node starts, though the data are whole.
+    # Its files that are missing or damaged, and without which no node starts, though they hold no znode.
     lost: tuple[str, ...] = ()
     # What keeps the log from going on behind `end`, though something should be there.
     damage: LogDamaged | None = None
+    # What keeps anybody from telling whether the log has lost its end.
+    doubt: str = ""
+    # What is wrong with newer snapshots, for which an older one and more of the log stand in.
+    passed_over: tuple[str, ...] = ()
     # The node runs, and newer writes may be missing: it did not hear in time whether they are committed, or has not stored them.
     is_cut_off: bool = False
 
@@ -86,6 +90,10 @@ class StoredState:
         self.machine.take_session_changes()  # they are for a leader
         self.machine.take_rejoins()
         return True
+
+    def warnings(self) -> list[str]:
+        """For people: what is wrong with its directory, and did not keep it from being read."""
+        return [*(f"{each}; it was passed over" for each in self.passed_over), *([self.doubt] if self.doubt else [])]
 
     def meta(self, encoder: SnapshotEncoder) -> SnapshotMeta:
         """The header of its snapshot."""
@@ -181,26 +189,38 @@ def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int 
     log_path = f"{path}/{LOG_NAME}"
     vote = VoteFile(disk, path, uid)
     is_cut_off = is_running and not _await_floor(disk, log_path, vote, served_zxid)
+    doubt = ""
     try:
         epoch, _ = vote.load()
     except VoteDamaged as damage:
         if is_running:
             raise  # it was being written
-        epoch = damage.epoch  # the log is whole without it
+        epoch = damage.epoch
+        doubt = f"{damage}; only that file tells how far the log went, so the newest writes may be missing"
     try:
         history = HistoryFile(disk, path, node_id, uid).load()
     except TextDamaged:
         history = 0  # as at a start: the log or the snapshot tells
     members = _first_members(disk, path, node_id, uid)
-    state = _newest_snapshot(disk, path, history) or _empty_state(members or Members((Member(node_id or 1, "voter", NOWHERE),)))
+    newest, passed_over = _newest_snapshot(disk, path, history)
+    state = newest or _empty_state(members or Members((Member(node_id or 1, "voter", NOWHERE),)))
+    state.doubt, state.passed_over = doubt, tuple(passed_over)
     state.lost = tuple(name for name, is_right in ((IDENTITY_NAME, has_identity), (MEMBERS_NAME, members)) if not is_right)
     state.history = state.history or history
     state.node_id, state.epoch, state.committed_index = node_id, epoch, vote.committed_index
     state.is_cut_off = is_cut_off
     _apply_log(state, disk, log_path, state.committed_index if is_running else None)
+    if state.end.last_index == 0 and (history or vote.committed_index or passed_over or state.damage):
+        raise IdentityError(f"{state.damage or f'{path}: holds no entry, though its node has had some'}{_nothing_left(state)}")
     if state.end.last_index == 0:
         raise IdentityError(f"{path}: nothing was ever written here")
     return state
+
+
+def _nothing_left(state: StoredState) -> str:
+    """The end of a message."""
+    causes = "".join(f"; {each}" for each in state.passed_over)
+    return f"{causes}; so nothing here can be used: take another node's data directory, or restore a backup"
 
 
 def _await_floor(disk: Disk, log_path: str, vote: VoteFile, served_zxid: int) -> bool:
@@ -220,22 +240,23 @@ def _await_floor(disk: Disk, log_path: str, vote: VoteFile, served_zxid: int) ->
     return False
 
 
-def _newest_snapshot(disk: Disk, path: str, history: int) -> StoredState | None:
-    """What the newest right one of this history holds, if there is one."""
+def _newest_snapshot(disk: Disk, path: str, history: int) -> tuple[StoredState | None, list[str]]:
+    """What the newest right one of this history holds, if there is one; and what is wrong with newer ones."""
+    damages: list[str] = []
     if not disk.exists(f"{path}/{SNAPSHOTS_NAME}"):
-        return None
+        return None, damages
     files = SnapshotFiles(disk, f"{path}/{SNAPSHOTS_NAME}")
     for index in reversed(files.list()):
         file = disk.open(files.path(index))
         try:
             state = _snapshot_state(file)
             if history in (0, state.history):
-                return state
-        except SnapshotDamaged:
-            continue  # as a start does: an older one, and more of the log
+                return state, damages
+        except SnapshotDamaged as damage:
+            damages.append(str(damage))  # as a start does: an older one, and more of the log
         finally:
             file.close()
-    return None
+    return None, damages
 
 
 def _snapshot_state(file: File) -> StoredState:
@@ -271,14 +292,19 @@ def _new_arena() -> Arena:
 
 def _apply_log(state: StoredState, disk: Disk, log_path: str, reach: int | None) -> None:
     """Applies what the log holds behind the state, as far as `reach` or all."""
+    if not disk.exists(log_path):
+        state.damage = LogDamaged(log_path, 0, "missing, though this node has been in use")
+        return
     names, following = segment_names(disk, log_path), state.end.last_index + 1
     first = max((place for place, name in enumerate(names) if int(name[4:], 16) <= following), default=0)
     found = examine(disk, log_path, names[first:])
     start = found.start.last_index
     if start >= following:
-        raise LogDamaged(
-            f"{log_path}/{names[0]}", 0, f"the log begins behind entry {start}, and no right snapshot holds what is before"
-        )
+        reason = f"the log begins behind entry {start}, and no right snapshot holds what is before"
+        state.damage = LogDamaged(f"{log_path}/{names[0]}", 0, reason)
+        if reach is not None:
+            raise state.damage  # its node has removed files meanwhile
+        return
     log = SegmentLog(disk, log_path, found)
     for entries in log.ranges(following):
         if reach is not None and entries.last_index > reach:

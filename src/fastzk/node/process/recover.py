@@ -52,7 +52,9 @@ def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
     except (LogDamaged, TextDamaged, ValueError) as damage:
         raise IdentityError(f"{damage}; nothing was changed") from damage
     state.node_id = state.node_id or node_id
-    print(_told(path, state), _WARNING, sep="\n\n", flush=True)
+    print(_told(path, state), flush=True)
+    if len(state.members.members) > 1:
+        print(f"\n{_WARNING}", flush=True)
     if not is_sure and not _is_confirmed():
         print("Nothing was changed.")
         return 1
@@ -72,18 +74,22 @@ def _told(path: str, state: StoredState) -> str:
     end, counts = state.end, state.machine.counts
     others = ", ".join(str(each.node_id) for each in state.members.members if each.node_id != state.node_id)
     written = datetime.fromtimestamp(end.last_time_ms / 1000, UTC).isoformat(sep=" ", timespec="seconds")
+    committed = f"{state.committed_index} for certain; what is behind it is kept, acknowledged or not"
+    if state.committed_index > end.last_index:
+        committed = f"{state.committed_index}, so at least {state.committed_index - end.last_index} committed entries are lost"
     lines = [
         f"{path}: node {state.node_id}; the other members are {others or 'none'}",
         f"    last entry    {end.last_index}, zxid {end.last_zxid:#x}, written {written}",
-        f"    committed     {state.committed_index} for certain; what is behind it is kept, acknowledged or not",
-        f"    epoch         {state.epoch:#x}",
+        f"    committed     {committed}",
+        f"    epoch         {max(state.epoch, end.last_zxid >> 32):#x}",
         f"    znodes        {counts['znodes']}, of which {counts['ephemerals']} are ephemeral and go",
         f"    sessions      {counts['sessions']}, which all expire",
     ]
     if state.machine.rules < RULES:
         lines.append("    upgrade       open, and this ends it: no former version can use the directory afterwards, or join")
     if state.lost:
-        lines.append(f"    LOST          {' and '.join(state.lost)}: missing or damaged, and made anew; no znode is lost by that")
+        lines.append(f"    LOST          {' and '.join(state.lost)}: missing or damaged, and made anew; no znode is kept there")
+    lines += [f"    WARNING       {each}" for each in state.warnings()]
     if state.damage is not None:
         lines.append(f"    DAMAGED       {state.damage}: what was behind the last entry is lost")
     return "\n".join(lines)

@@ -40,7 +40,7 @@ from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, IdentityError, check_still_there
+from fastzk.storage.data_directory import DataDirectory, IdentityError, check_still_there, whose_file
 from fastzk.storage.log import LogDamaged, LogFailed
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
@@ -282,7 +282,7 @@ class Supervisor:
             log.say_end(error)
             status = 2
         except PermissionError as error:
-            log.say_end(f"{error.filename}: cannot be read or written by this user")
+            log.say_end(f"{error.filename}: cannot be read or written by this user{whose_file(error.filename)}")
             status = 2
         except StartAnew as asked:
             logger.warning("the engine is to be started anew: %s", asked)
