@@ -3,6 +3,8 @@
 Method: a thread sends at a random moment around the end of a short piece of work, hundreds of times."""
 
 import random
+import subprocess
+import sys
 import threading
 import time
 
@@ -50,3 +52,17 @@ def test_it_is_raised_before_its_end_or_never() -> None:
         work()
     sender.join()
     assert 0 < hits < ROUNDS, "some were in time, and some were not"
+
+
+def test_a_profiler_can_be_used_afterwards() -> None:
+    """In a process of its own: an interpreter that fails this heeds no signal any more."""
+    program = """
+import contextlib, cProfile
+from fastzk.recipes.interruption import Interrupted, Interruption
+interruption = Interruption()
+with contextlib.suppress(Interrupted):
+    interruption.send()
+interruption.close()
+cProfile.Profile().runcall(lambda: print("profiled"))
+"""
+    assert subprocess.run([sys.executable, "-c", program], capture_output=True, timeout=30, check=True).stdout == b"profiled\n"

@@ -29,15 +29,11 @@ class Interruption:
         with self._lock:
             if self._is_open and not self.is_sent:
                 self.is_sent = True
-                _raise_in(self._thread_id, Interrupted)
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self._thread_id), ctypes.py_object(Interrupted))
 
     def close(self) -> None:
         """Nothing is raised from here on; until then it may be, here, too."""
+        # One that was sent is raised when the lock is left, at the latest.  To take it back would leave Python 3.11 looking for it
+        # for ever, and under a debugger or profiler doing nothing else.
         with self._lock:
             self._is_open = False
-            if self.is_sent:
-                _raise_in(self._thread_id, None)  # takes back what has not been raised yet
-
-
-def _raise_in(thread_id: int, error: type[BaseException] | None) -> None:
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread_id), None if error is None else ctypes.py_object(error))
