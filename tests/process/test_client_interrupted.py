@@ -9,6 +9,7 @@ import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -17,8 +18,8 @@ import pytest
 from fastzk import Client, limits
 from fastzk.client.aio import AsyncClient
 from fastzk.defs import KeeperState
-from fastzk.errors import LockTimeout
-from fastzk.recipes import Semaphore, aio
+from fastzk.errors import ConnectionLoss, LockTimeout
+from fastzk.recipes import Barrier, DoubleBarrier, LockingQueue, Semaphore, aio
 from fastzk.testing.ensemble import Ensemble, wait_for
 from support.interrupting import Interrupt, interrupted_in
 
@@ -121,6 +122,39 @@ def test_a_semaphore_does_not_wait_on_for_a_server_that_hangs(node: Ensemble, ho
         os.kill(engine, signal.SIGCONT)
         assert was_hanging
         wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "its place in the line to go")
+
+
+def test_timeouts_hold_while_the_server_hangs(node: Ensemble) -> None:
+    engine = node.node(1).engine_pid()
+    with Client(node.native_hosts) as client, ThreadPoolExecutor(4) as threads:
+        inside = DoubleBarrier(client, "/inside", 1)
+        assert inside.enter()
+        calls = [
+            DoubleBarrier(client, "/alone", 2).enter,
+            inside.leave,
+            Barrier(client, "/up").wait,
+            LockingQueue(client, "/q").get,
+        ]
+        os.kill(engine, signal.SIGSTOP)
+        try:
+            client.set_async("/inside", b"")  # no read passes it
+            *waits, get = [threads.submit(call, INTERRUPT_S) for call in calls]
+            assert [each.result(WAIT_S) for each in waits] == [False] * 3
+            assert isinstance(get.exception(WAIT_S), ConnectionLoss)
+        finally:
+            os.kill(engine, signal.SIGCONT)
+        wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "both members to go")
+
+
+def test_a_member_that_was_cancelled_and_comes_again_counts_once(node: Ensemble) -> None:
+    async def run() -> None:
+        async with AsyncClient(node.native_hosts) as client:
+            for turn in range(30):
+                for timeout_s in (turn / 10_000, 0.03):
+                    with pytest.raises(TimeoutError):
+                        await asyncio.wait_for(aio.DoubleBarrier(client, f"/two/{turn}", 2).enter(), timeout_s)
+
+    asyncio.run(run())
 
 
 def test_acquires_that_were_cancelled_before_they_began_are_not_made(node: Ensemble) -> None:

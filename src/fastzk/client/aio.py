@@ -12,7 +12,7 @@ and so is what each call raises.  A call that is cancelled is not taken back: it
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import wraps
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar
@@ -64,6 +64,8 @@ class AsyncClient(AsyncCalls):
         self.blocking = Client(*args, **options)
         # They begin when they are needed, and end with this object.
         self.threads = ThreadPoolExecutor(limits.CALL_THREADS_MAX, "fastzk-calls")
+        # What these threads still have to take back for recipes that were cancelled.
+        self.taking_back: set[Future[None]] = set()
         self.loop = EventLoop()
 
     # ---- life

@@ -8,7 +8,7 @@ import time
 from fastzk.client.client import Client
 from fastzk.errors import ClientTimeoutError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import Pauses
-from fastzk.recipes.waiting import News, Steps, check_may_wait, left_until, wait_through
+from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import checked_client
 
 
@@ -44,7 +44,8 @@ class Barrier:
                 while True:
                     news.clear()
                     try:
-                        if self.client.exists(self.path, watch=news.at(self.client, self.path)) is None:
+                        answer_s = answer_time(ends) if timeout else None
+                        if self.client.exists(self.path, watch=news.at(self.client, self.path), timeout=answer_s) is None:
                             return True
                     except ConnectionClosedError:
                         raise

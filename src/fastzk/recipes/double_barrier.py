@@ -13,16 +13,20 @@ Rule: the member with the lowest name leaves last, and takes `ready` along; the 
 
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from types import TracebackType
+from typing import TypeVar
 from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
-from fastzk.errors import BadVersionError, NodeExistsError, NoNodeError
-from fastzk.recipes.waiting import News, Steps, check_may_wait, wait_through
+from fastzk.data import ZnodeStat
+from fastzk.errors import BadVersionError, ClientTimeoutError, ConnectionLoss, NodeExistsError, NoNodeError
+from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, with_parents
 
+_T = TypeVar("_T")
 _READY = "ready"
 
 
@@ -43,6 +47,8 @@ class DoubleBarrier:
         self._name = uuid4().hex
         self._guard = threading.Lock()
         self._entering: object = None  # stands for the call that does
+        # Of the call that runs, the time.monotonic() beyond which servers that hang or are away are not waited for.
+        self._ends: float | None = None
 
     def enter(self, timeout: float | None = None) -> bool:
         """Waits until all have come, through lost connections and sessions; False when they have not after so many seconds, and
@@ -75,14 +81,18 @@ class DoubleBarrier:
 
     def _enter_steps(self, timeout: float | None) -> Steps[bool]:
         ends = None if timeout is None else time.monotonic() + timeout
+        self._ends = ends if timeout else None
         self._name = uuid4().hex
         try:
             with News() as news:
-                while not self.client.retry(self._is_open, news):
+                while not self._retry(partial(self._is_open, news)):
                     check_may_wait(self.client, f"not all have come to the barrier {self.path}")
                     if not (yield news, _left(ends)):
-                        delete_surely(self.client, self._znode)
+                        delete_surely(self.client, self._znode, self._answer_s)
                         return False
+        except ClientTimeoutError:
+            self.vanish()
+            return False
         except BaseException:
             self.vanish()
             raise
@@ -107,26 +117,30 @@ class DoubleBarrier:
         """As leave(), in steps."""
         try:
             return (yield from self._leave_steps(timeout))
+        except ClientTimeoutError:
+            self.vanish()
+            return False
         except BaseException:
             self.vanish()
             raise
 
     def _leave_steps(self, timeout: float | None) -> Steps[bool]:
         ends = None if timeout is None else time.monotonic() + timeout
+        self._ends = ends if timeout else None
         self.participating = False
-        ready = self.client.retry(self.client.exists, self._ready)
-        members = self.client.retry(self._members)
+        ready = self._retry(lambda: self.client.exists(self._ready, timeout=self._answer_s))
+        members = self._retry(self._members)
         # Who came later belongs to the next round.  Kazoo's members remove `ready` as soon as one of them leaves.
         since = self.client.last_zxid if ready is None else ready.mzxid
         others = sorted(name for name, czxid in members.items() if name != self._name and czxid <= since)
         is_last = not others or self._name < others[0]
         if not is_last:
-            delete_surely(self.client, self._znode)
+            delete_surely(self.client, self._znode, self._answer_s)
             return (yield from self._wait_gone(others, since, ends))
         is_over = yield from self._wait_gone(others[::-1], since, ends)
         if is_over and ready is not None:
-            self.client.retry(self._close, ready.version)
-        delete_surely(self.client, self._znode)
+            self._retry(partial(self._close, ready.version))
+        delete_surely(self.client, self._znode, self._answer_s)
         return is_over
 
     def __enter__(self) -> None:
@@ -139,18 +153,38 @@ class DoubleBarrier:
     def _znode(self) -> str:
         return paths.join(self.path, self._name)
 
+    @property
+    def _answer_s(self) -> float | None:
+        return answer_time(self._ends)
+
+    def _retry(self, ask: Callable[[], _T]) -> _T:
+        """Through lost connections and sessions.  Raises ClientTimeoutError."""
+
+        def ask_in_time() -> _T:
+            try:
+                return ask()
+            except ConnectionLoss:
+                left_until(self._ends)
+                raise
+
+        return self.client.retry(ask_in_time)
+
+    def _watch(self, path: str, news: News) -> ZnodeStat | None:
+        return self.client.exists(path, watch=news.at(self.client, path), timeout=self._answer_s)
+
+    def _come(self) -> ZnodeStat:
+        return self.client.create(self._znode, self._data, ephemeral=True, include_data=True, timeout=self._answer_s)[1]
+
     def _is_open(self, news: News) -> bool:
         """Sees that this member is there, and whether all are; who comes last opens for all."""
         # Told, `ready` counts, though who leaves may have removed it since: kazoo's members do so at once.
         while _READY not in news.made:
             news.clear()
             # The others wait for this member's znode, if somebody removes it.
-            own = self.client.exists(self._znode, watch=news.at(self.client, self._znode))
+            own = self._watch(self._znode, news)
             if own is None:  # not yet, or not any more: it went with its session
-                _, own = with_parents(
-                    self.client, self._znode, lambda: self.client.create(self._znode, self._data, ephemeral=True, include_data=True)
-                )
-            ready = self.client.exists(self._ready, watch=news.at(self.client, self._ready))
+                own = with_parents(self.client, self._znode, self._come, self._answer_s)
+            ready = self._watch(self._ready, news)
             if ready is not None and ready.mzxid > own.czxid:
                 break
             since = 0 if ready is None else ready.mzxid
@@ -158,9 +192,9 @@ class DoubleBarrier:
                 return False
             try:
                 if ready is None:
-                    self.client.create(self._ready)
+                    self.client.create(self._ready, timeout=self._answer_s)
                 else:
-                    self.client.set(self._ready, b"", ready.version)
+                    self.client.set(self._ready, b"", ready.version, timeout=self._answer_s)
             except (NodeExistsError, NoNodeError, BadVersionError):
                 pass  # another one was faster: the next look shows it
         return True
@@ -168,11 +202,11 @@ class DoubleBarrier:
     def _members(self) -> dict[str, int]:
         """Those who are there, with the zxid at which each has come."""
         try:
-            names = set(self.client.get_children(self.path)) - {_READY}
+            names = set(self.client.get_children(self.path, timeout=self._answer_s)) - {_READY}
         except NoNodeError:
             return {}  # somebody has removed all of it
         asked = [(name, self.client.exists_async(paths.join(self.path, name))) for name in names]
-        found = [(name, answer.get()) for name, answer in asked]
+        found = [(name, answer.get(timeout=self._answer_s)) for name, answer in asked]
         return {name: stat.czxid for name, stat in found if stat is not None}
 
     def _wait_gone(self, names: Sequence[str], since: int, ends: float | None) -> Steps[bool]:
@@ -181,7 +215,7 @@ class DoubleBarrier:
             with News() as news:
                 while True:
                     news.clear()
-                    found = self.client.retry(self.client.exists, path, news.at(self.client, path))
+                    found = self._retry(partial(self._watch, path, news))
                     if found is None or found.czxid > since:
                         break
                     check_may_wait(self.client, f"not all have left the barrier {self.path}")
@@ -194,7 +228,7 @@ class DoubleBarrier:
         transaction = self.client.transaction()
         transaction.delete(self._znode)
         transaction.delete(self._ready, version)
-        transaction.commit()
+        transaction.commit_async().get(timeout=self._answer_s)
 
 
 def _left(ends: float | None) -> float | None:

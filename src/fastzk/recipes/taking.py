@@ -29,7 +29,7 @@ from fastzk.errors import (
     SessionExpiredError,
 )
 from fastzk.recipes.away import Pauses
-from fastzk.recipes.waiting import News, Steps, check_may_wait
+from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait
 
 _PRIORITY_END = len("entry-100")
 _WIDTH_MAX = 64  # more takers at a time than this keep the servers busy anyway
@@ -101,6 +101,8 @@ class Taker:
         # The item of a reservation whose answer never came: it may be ours, and then nobody else gets it.
         self._unsure = ""
         self._news = News()
+        # Of the get() that runs, the time.monotonic() beyond which a server that hangs is not waited for.
+        self._ends: float | None = None
 
     @property
     def may_have(self) -> bool:
@@ -113,6 +115,7 @@ class Taker:
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
         ends = None if timeout is None else time.monotonic() + timeout
+        self._ends = ends if timeout else None
         pauses = Pauses(self.client)
         with self._news:
             while True:
@@ -122,6 +125,8 @@ class Taker:
                     raise
                 except SessionExpiredError:
                     continue
+                except ClientTimeoutError as error:
+                    raise ConnectionLoss(f"the server does not answer, so nobody knows what is in {self.path}") from error
                 except ConnectionLoss as loss:
                     try:
                         yield from pauses.pause(self._news, f"an item of {self.path}", ends)
@@ -218,21 +223,22 @@ class Taker:
             for path in (self._entries, self._taken)
         )
         try:
-            return sorted(set(entries.get()) - set(taken.get()))
+            return sorted(set(entries.get(timeout=answer_time(self._ends))) - set(taken.get(timeout=answer_time(self._ends))))
         except NoNodeError:
-            self.client.ensure_path(self._entries)
-            self.client.ensure_path(self._taken)
+            self.client.ensure_path(self._entries, timeout=answer_time(self._ends))
+            self.client.ensure_path(self._taken, timeout=answer_time(self._ends))
             return self._free(is_watching)
 
     def _reserve(self, name: str) -> bool:
         entry = paths.join(self._entries, name)
         try:
-            value, stat = self.client.get(entry)
+            value, stat = self.client.get(entry, timeout=answer_time(self._ends))
         except NoNodeError:
             return False
         transaction = self.client.transaction()
         transaction.set_data(entry, value, stat.version)
         transaction.create(paths.join(self._taken, name), self._id, ephemeral=True)
+        # Without a timeout: an item that is reserved and not given would be nobody's.
         fault = self._commit(transaction, name, _Reserved(name, value, stat.version + 1))
         if fault is not None and not isinstance(fault, _RACES):
             raise fault

@@ -27,6 +27,7 @@ from fastzk.data import WatchedEvent
 from fastzk.defs import EventType
 from fastzk.errors import CancelledError, ClientTimeoutError
 
+ANSWER_S = 1.0  # however little is left of a timeout, a server has so long to answer
 _T = TypeVar("_T")
 _REMOVED = (EventType.DATA_WATCH_REMOVED, EventType.CHILD_WATCH_REMOVED)
 
@@ -130,3 +131,8 @@ def left_until(ends: float | None) -> float | None:
     if left <= 0:
         raise ClientTimeoutError
     return left
+
+
+def answer_time(ends: float | None) -> float | None:
+    """For how many seconds a server is waited for by one who waits for others until a time.monotonic(); None for ever."""
+    return None if ends is None else max(ends - time.monotonic(), ANSWER_S)

@@ -52,18 +52,18 @@ def texts_of(client: Client, parent: str, names: Iterable[str]) -> list[str]:
     return found
 
 
-def with_parents(client: Client, path: str, create: Callable[[], _T]) -> _T:
+def with_parents(client: Client, path: str, create: Callable[[], _T], timeout_s: float | None = None) -> _T:
     """Calls what makes a znode, and once more with its parents, if they are missing.
 
     Unlike makepath it does not go on when its caller was interrupted: what that one deletes then stays away."""
     try:
         return create()
     except NoNodeError:
-        client.ensure_path(paths.parent_of(path))
+        client.ensure_path(paths.parent_of(path), timeout=timeout_s)
         return create()
 
 
-def delete_surely(client: Client, path: str) -> bool:
+def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> bool:
     """Deletes an ephemeral znode of this client; False when it had gone already, as it does with its session.
 
     Without a connection it is deleted later, and nobody need wait for that."""
@@ -71,7 +71,7 @@ def delete_surely(client: Client, path: str) -> bool:
         delete_later(client, path)
         return True
     try:
-        return client.delete(path)
+        return client.delete(path, timeout=timeout_s)
     except (NoNodeError, SessionExpiredError):
         return False
     except BaseException as error:

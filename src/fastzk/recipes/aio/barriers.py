@@ -4,7 +4,7 @@ from types import TracebackType
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
-from fastzk.recipes.aio.recipe import Recipe, awaited
+from fastzk.recipes.aio.recipe import Recipe, after_taking_back, awaited
 from fastzk.recipes.znodes import Identifier
 
 
@@ -36,7 +36,8 @@ class DoubleBarrier(Recipe[recipes.DoubleBarrier]):
 
     async def enter(self) -> None:
         """Waits until all have come, through lost connections and sessions.  Cancelled, it is not counted any more."""
-        await self._claim(recipes.DoubleBarrier.enter_steps, recipes.DoubleBarrier.vanish)
+        # One that was cancelled and comes again would else meet its own znode, and count twice.
+        await self._claim(lambda member: after_taking_back(self.client, member.enter_steps()), recipes.DoubleBarrier.vanish)
 
     async def leave(self) -> None:
         """Waits until all who are there have left or died.  Cancelled, this one has left."""

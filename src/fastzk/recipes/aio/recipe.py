@@ -87,8 +87,22 @@ async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | No
         except (asyncio.CancelledError, GeneratorExit):
             if take_back is not keep:
                 step.cancel()  # one that has not begun would only be taken back, while others wait behind it
-            client.threads.submit(_give_up, steps, step, take_back)
+            given_up = client.threads.submit(_give_up, steps, step, take_back)
+            client.taking_back.add(given_up)
+            given_up.add_done_callback(client.taking_back.discard)
             raise
+
+
+def after_taking_back(client: AsyncClient, steps: Steps[_T]) -> Steps[_T]:
+    """The same steps, once nothing is left of the calls that have been cancelled until now."""
+    earlier = list(client.taking_back)
+
+    def later() -> Steps[_T]:
+        for each in earlier:
+            each.exception()  # waits for it; it has begun before this did
+        return (yield from steps)
+
+    return later()
 
 
 async def until_back(client: AsyncClient) -> None:
