@@ -132,7 +132,7 @@ def test_a_directory_that_has_lost_all_is_not_called_new(tmp_path: Path) -> None
     (snapshot,) = (path / "snapshots").iterdir()
     snapshot.write_bytes(b"")
     (path / "log" / "log.0000000000000001").unlink()
-    with pytest.raises(StateDamaged, match=f"was committed and stored here; {snapshot}: .*nothing here can be used: take another"):
+    with pytest.raises(StateDamaged, match=f"was committed and stored here; {snapshot}: .*nothing here can be used: restore"):
         read_state(str(path), is_salvage=True)
 
 

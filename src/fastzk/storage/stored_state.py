@@ -220,7 +220,7 @@ def read_directory(disk: Disk, path: str, *, is_running: bool, served_zxid: int 
 def _nothing_left(state: StoredState) -> str:
     """The end of a message."""
     causes = "".join(f"; {each}" for each in state.passed_over)
-    return f"{causes}; so nothing here can be used: take another node's data directory, or restore a backup"
+    return f"{causes}; so nothing here can be used: restore a backup, unless another node has the data"
 
 
 def _await_floor(disk: Disk, log_path: str, vote: VoteFile, served_zxid: int) -> bool:

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from fastzk._core.apply.machine import RULES
 from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.checked import TextDamaged
-from fastzk.storage.data_directory import IdentityError, claimed
+from fastzk.storage.data_directory import IdentityError, claimed, whose_file
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.new_history import begin_history, finish, write_directory
 from fastzk.storage.segments import LogDamaged
@@ -40,7 +40,8 @@ def main(arguments: Sequence[str]) -> int:
         with claimed(path):
             return _recover(path, config.node_id, is_sure=YES in arguments)
     except OSError as error:
-        raise IdentityError(f"{error.filename or path}: {error.strerror}") from error
+        owner = whose_file(error.filename) if isinstance(error, PermissionError) else ""
+        raise IdentityError(f"{error.filename or path}: {error.strerror}{owner}") from error
 
 
 def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
@@ -75,7 +76,9 @@ def _told(path: str, state: StoredState) -> str:
     others = ", ".join(str(each.node_id) for each in state.members.members if each.node_id != state.node_id)
     written = datetime.fromtimestamp(end.last_time_ms / 1000, UTC).isoformat(sep=" ", timespec="seconds")
     committed = f"{state.committed_index} for certain; what is behind it is kept, acknowledged or not"
-    if state.committed_index > end.last_index:
+    if not state.committed_index:
+        committed = "not noted; all entries are kept, acknowledged or not"
+    elif state.committed_index > end.last_index:
         committed = f"{state.committed_index}, so at least {state.committed_index - end.last_index} committed entries are lost"
     lines = [
         f"{path}: node {state.node_id}; the other members are {others or 'none'}",
@@ -88,7 +91,7 @@ def _told(path: str, state: StoredState) -> str:
     if state.machine.rules < RULES:
         lines.append("    upgrade       open, and this ends it: no former version can use the directory afterwards, or join")
     if state.lost:
-        lines.append(f"    LOST          {' and '.join(state.lost)}: missing or damaged, and made anew; no znode is kept there")
+        lines.append(f"    LOST          {' and '.join(state.lost)}: missing or damaged, and made anew; such files hold no znodes")
     lines += [f"    WARNING       {each}" for each in state.warnings()]
     if state.damage is not None:
         lines.append(f"    DAMAGED       {state.damage}: what was behind the last entry is lost")
