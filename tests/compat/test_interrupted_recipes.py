@@ -17,7 +17,7 @@ from fastzk.client.flag import Flag
 from fastzk.recipes import DoubleBarrier, Lock, LockingQueue, Party, ReadLock, Semaphore
 from fastzk.recipes.waiting import News
 from fastzk.testing.ensemble import wait_for
-from support.interrupting import interrupted_in
+from support.interrupting import comes_back, interrupted_in
 
 WAIT_S = 5.0
 CALLS = [
@@ -119,11 +119,7 @@ def test_between_any_two_steps(
             end(recipe)
         client.sync("/")
         wait_for(lambda: not client.get_ephemerals(), WAIT_S, f"what was left in {stack} to go")
-        # In another thread: this one would be let in by a lock that it still has.
-        again = threading.Thread(target=use, args=(recipe,), daemon=True)
-        again.start()
-        again.join(WAIT_S)
-        assert not again.is_alive(), stack
+        assert comes_back(partial(use, recipe), WAIT_S), stack
     assert moment >= 20
     assert not losses
 

@@ -7,6 +7,7 @@ import gc
 import itertools
 import os
 import signal
+import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -21,7 +22,7 @@ from fastzk.defs import KeeperState
 from fastzk.errors import ConnectionLoss, LockTimeout
 from fastzk.recipes import Barrier, DoubleBarrier, LockingQueue, Semaphore, aio
 from fastzk.testing.ensemble import Ensemble, wait_for
-from support.interrupting import Interrupt, interrupted_in
+from support.interrupting import Interrupt, comes_back, interrupted_in
 
 pytestmark = pytest.mark.process
 
@@ -93,10 +94,7 @@ def test_between_any_two_steps_of_a_life(node: Ensemble) -> None:
     for moment in itertools.count():
         if not (stack := interrupted_in(live, moment)):
             break
-        again = threading.Thread(target=live, daemon=True)
-        again.start()
-        again.join(WAIT_S)
-        assert not again.is_alive(), stack
+        assert comes_back(live, WAIT_S), stack
         assert client.client_state is KeeperState.CLOSED, stack
     assert moment >= 100
     wait_for(lambda: all(now <= then for now, then in zip(in_use(), before, strict=True)), WAIT_S, "descriptors and threads to go")
@@ -144,6 +142,22 @@ def test_timeouts_hold_while_the_server_hangs(node: Ensemble) -> None:
         finally:
             os.kill(engine, signal.SIGCONT)
         wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "both members to go")
+
+
+def test_a_barrier_keeps_its_timeout_when_calls_fail_for_want_of_a_server() -> None:
+    """Its client would ask again for ever."""
+    with socket.socket() as nobody:
+        nobody.bind(("127.0.0.1", 0))
+        client = Client(nobody.getsockname(), timeout=STILL_S)
+        client.start_async()
+        try:
+            with pytest.raises(ConnectionLoss):
+                client.exists("/")
+            member, given = DoubleBarrier(client, "/away", 1), []
+            assert comes_back(lambda: given.extend([member.enter(INTERRUPT_S), member.leave(INTERRUPT_S)]), WAIT_S)
+            assert given == [False, False]
+        finally:
+            client.stop()
 
 
 def test_a_member_that_was_cancelled_and_comes_again_counts_once(node: Ensemble) -> None:

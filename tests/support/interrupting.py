@@ -15,6 +15,14 @@ class Interrupt(BaseException):
     """As KeyboardInterrupt, which would end pytest."""
 
 
+def comes_back(function: Callable[[], object], timeout_s: float) -> bool:
+    """Whether it does in another thread, which no lock lets in that this one may still have."""
+    thread = threading.Thread(target=function, daemon=True)
+    thread.start()
+    thread.join(timeout_s)
+    return not thread.is_alive()
+
+
 def interrupted_in(function: Callable[[], object], moment: int) -> list[str]:
     """The functions that were running then, from the outermost below this one; none when it has fewer moments.
 

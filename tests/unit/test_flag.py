@@ -1,13 +1,12 @@
 """Goal: a Flag is what threading.Event is, and a thread that is interrupted at it keeps no other from using it."""
 
 import itertools
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from fastzk.client.flag import Flag
-from support.interrupting import interrupted_in
+from support.interrupting import comes_back, interrupted_in
 
 WAIT_S = 5.0
 
@@ -43,9 +42,6 @@ def test_an_interrupted_thread_keeps_nobody_from_it() -> None:
     for moment in itertools.count():
         if not (stack := interrupted_in(use, moment)):
             break
-        other = threading.Thread(target=use, daemon=True)
-        other.start()
-        other.join(WAIT_S)
-        assert not other.is_alive(), stack
+        assert comes_back(use, WAIT_S), stack
         assert flag.is_set()
     assert moment >= 8
