@@ -401,16 +401,17 @@ def whose_file(path: object) -> str:
             owner, user = os.stat(each).st_uid, os.geteuid()
         except OSError:
             continue
-        told = f": {each} belongs to {_user_name(owner)}, and this runs as {_user_name(user)}; see `chown -R`"
+        told = f": {each} belongs to {user_name(owner)}, and this runs as user {user_name(user)}; see `chown -R`"
         return told if owner != user else ""
     return ""
 
 
-def _user_name(uid: int) -> str:
+def user_name(uid: int) -> str:
+    """Its number where it has no name, as in a container."""
     try:
         return pwd.getpwuid(uid).pw_name
     except KeyError:
-        return f"user {uid}"
+        return str(uid)
 
 
 def _explain(error: OSError) -> str:

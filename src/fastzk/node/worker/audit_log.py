@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import logging
 import os
-import pwd
 import struct
 import time
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,6 +24,7 @@ from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
 from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig
+from fastzk.storage.data_directory import user_name
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
 from fastzk.wire.records import decode_reply, decode_request
@@ -94,7 +94,9 @@ class AuditFile:
 
 def server_line(operation: str, result: str) -> str:
     """What the node itself does."""
-    return next(_stamped(time.time_ns() // 1_000_000, [(True, _line(user=_account(), operation=operation, result=result))]))
+    return next(
+        _stamped(time.time_ns() // 1_000_000, [(True, _line(user=user_name(os.geteuid()), operation=operation, result=result))])
+    )
 
 
 def _stamped(wall_ms: int, told: Iterable[tuple[bool, str]]) -> Iterator[str]:
@@ -124,7 +126,7 @@ class Auditor:
         self._sessions: dict[int, _Session] = {}
         self._tells_ends = tells_ends
         self._has_served = False  # what a node applies before is past, and may have been told before its restart
-        self._account = _account()
+        self._account = user_name(os.geteuid())
 
     def lines(self, passed: bytes) -> Iterator[str]:
         """Each with its end."""
@@ -249,13 +251,6 @@ def _entry(acl: ACL) -> str:
 
 def _user(who: Id) -> str:
     return who.id.partition(":")[0] if who.scheme == "digest" else who.id or who.scheme
-
-
-def _account() -> str:
-    try:
-        return pwd.getpwuid(os.geteuid()).pw_name
-    except KeyError:  # as in a container
-        return str(os.geteuid())
 
 
 def _line(
