@@ -41,6 +41,7 @@ FLAGS = {
 if MODE not in FLAGS:
     raise SystemExit(f"FASTZK_BUILD={MODE!r} is not a build mode; use one of {', '.join(FLAGS)}")
 WARNINGS = ["-Wall", "-Wextra", "-Wno-unused-function", "-Wno-unused-parameter", "-Wno-missing-field-initializers"]
+WARNINGS.append("-Wno-misleading-indentation")  # in Cython's long files GCC spends a tenth of its time on it
 CHECKED = MODE != "release"
 gc.set_threshold(200_000, 50, 50)  # Cython's trees live long: to look for garbage in them takes a tenth of its time
 
@@ -92,13 +93,14 @@ def translated(paths: list[Path], directives: dict[str, object], flags: list[str
 
 
 def modules() -> list[Extension]:
-    """All that is compiled."""
+    """All that is compiled; the largest first, so that in the end no core waits for one of them."""
     typed = [path.with_suffix(".py") for path in sorted(SOURCE.rglob("*.pxd")) if path.with_suffix(".py").exists()]
     shared = translated([SOURCE / "fastzk" / "_shared.c"], {}, [])  # there is no such file: Cython writes it
     compiled = sorted(SOURCE.rglob("*.pyx"))
     if WITH_TESTS:
         compiled += sorted(TESTS.rglob("*.pyx"))
-    return shared + translated(compiled, COMPILED, []) + translated(typed, PYTHON, OF_PYTHON)
+    made = shared + translated(compiled, COMPILED, []) + translated(typed, PYTHON, OF_PYTHON)
+    return sorted(made, key=lambda extension: -Path(extension.sources[0]).stat().st_size)
 
 
 # Cython's helpers are processes that import this file, where Python does not fork them.
