@@ -11,7 +11,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import AbstractAsyncContextManager, contextmanager
 from pathlib import Path
 
 import pytest
@@ -142,6 +142,47 @@ def test_timeouts_hold_while_the_server_hangs(node: Ensemble) -> None:
         finally:
             os.kill(engine, signal.SIGCONT)
         wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "both members to go")
+
+
+def test_all_have_left_a_barrier_though_its_last_write_hangs(node: Ensemble) -> None:
+    engine = node.node(1).engine_pid()
+    with Client(node.native_hosts) as client:
+        member = DoubleBarrier(client, "/last", 1)
+        assert member.enter()
+        os.kill(engine, signal.SIGSTOP)  # its worker still answers reads
+        try:
+            assert member.leave(INTERRUPT_S)
+        finally:
+            os.kill(engine, signal.SIGCONT)
+        client.sync("/")
+        assert client.get_children("/last") == []
+
+
+def test_a_block_that_has_timed_out_is_left_while_the_server_hangs(node: Ensemble) -> None:
+    engine = node.node(1).engine_pid()
+
+    async def work(recipe: AbstractAsyncContextManager[object], all_in: asyncio.Barrier) -> None:
+        async with asyncio.timeout(None) as limit, recipe:
+            await all_in.wait()
+            os.kill(engine, signal.SIGSTOP)
+            limit.reschedule(0)
+            await asyncio.sleep(WAIT_S)
+
+    async def run() -> None:
+        async with AsyncClient(node.native_hosts) as client:
+            kinds = (aio.Lock, aio.Election, aio.Semaphore, aio.Party)
+            all_in = asyncio.Barrier(len(kinds))
+            tasks = [asyncio.create_task(work(kind(client, f"/block/{kind.__name__}"), all_in)) for kind in kinds]
+            try:
+                _, waiting = await asyncio.wait(tasks, timeout=WAIT_S)
+            finally:
+                os.kill(engine, signal.SIGCONT)
+            assert {type(each) for each in await asyncio.gather(*tasks, return_exceptions=True)} == {TimeoutError}
+            assert not waiting
+            await client.sync("/")
+            assert await client.get_ephemerals() == []
+
+    asyncio.run(run())
 
 
 def test_a_barrier_keeps_its_timeout_when_calls_fail_for_want_of_a_server() -> None:

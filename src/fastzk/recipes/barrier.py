@@ -3,12 +3,10 @@
 barrier = Barrier(client, "/maintenance")       it stands while its znode is there, which is kazoo's, too
 barrier.wait()"""
 
-import time
-
 from fastzk.client.client import Client
 from fastzk.errors import ClientTimeoutError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import Pauses
-from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait, left_until, wait_through
+from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import checked_client
 
 
@@ -36,7 +34,7 @@ class Barrier:
 
     def wait_steps(self, timeout: float | None = None) -> Steps[bool]:
         """As wait(), in steps."""
-        ends = None if timeout is None else time.monotonic() + timeout
+        deadline = Deadline(timeout)
         news, pauses = News(), Pauses(self.client)
         stands = f"the barrier {self.path} stands"
         with news:
@@ -44,15 +42,14 @@ class Barrier:
                 while True:
                     news.clear()
                     try:
-                        answer_s = answer_time(ends) if timeout else None
-                        if self.client.exists(self.path, watch=news.at(self.client, self.path), timeout=answer_s) is None:
+                        if self.client.exists(self.path, watch=news.at(self.client, self.path), timeout=deadline.answer_s) is None:
                             return True
                     except ConnectionClosedError:
                         raise
                     except (ConnectionLoss, SessionExpiredError):
-                        yield from pauses.pause(news, stands, ends)
+                        yield from pauses.pause(news, stands, deadline.ends)
                         continue
                     check_may_wait(self.client, stands)
-                    yield news, left_until(ends)
+                    yield news, left_until(deadline.ends)
             except ClientTimeoutError:
                 return False

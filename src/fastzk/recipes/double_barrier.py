@@ -12,7 +12,6 @@ Rule: `ready` counts for those who came before it was written.  So one that a de
 Rule: the member with the lowest name leaves last, and takes `ready` along; the others wait for it."""
 
 import threading
-import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from types import TracebackType
@@ -23,7 +22,7 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.data import ZnodeStat
 from fastzk.errors import BadVersionError, ClientTimeoutError, ConnectionLoss, NodeExistsError, NoNodeError
-from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait, left_until, wait_through
+from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, with_parents
 
 _T = TypeVar("_T")
@@ -47,8 +46,7 @@ class DoubleBarrier:
         self._name = uuid4().hex
         self._guard = threading.Lock()
         self._entering: object = None  # stands for the call that does
-        # Of the call that runs, the time.monotonic() beyond which servers that hang or are away are not waited for.
-        self._ends: float | None = None
+        self._deadline = Deadline(None)  # of the call that runs
 
     def enter(self, timeout: float | None = None) -> bool:
         """Waits until all have come, through lost connections and sessions; False when they have not after so many seconds, and
@@ -80,14 +78,13 @@ class DoubleBarrier:
                 self._entering = None
 
     def _enter_steps(self, timeout: float | None) -> Steps[bool]:
-        ends = None if timeout is None else time.monotonic() + timeout
-        self._ends = ends if timeout else None
+        self._deadline = Deadline(timeout)
         self._name = uuid4().hex
         try:
             with News() as news:
                 while not self._retry(partial(self._is_open, news)):
                     check_may_wait(self.client, f"not all have come to the barrier {self.path}")
-                    if not (yield news, _left(ends)):
+                    if not (yield news, self._deadline.left_s):
                         delete_surely(self.client, self._znode, self._answer_s)
                         return False
         except ClientTimeoutError:
@@ -125,8 +122,7 @@ class DoubleBarrier:
             raise
 
     def _leave_steps(self, timeout: float | None) -> Steps[bool]:
-        ends = None if timeout is None else time.monotonic() + timeout
-        self._ends = ends if timeout else None
+        self._deadline = Deadline(timeout)
         self.participating = False
         ready = self._retry(lambda: self.client.exists(self._ready, timeout=self._answer_s))
         members = self._retry(self._members)
@@ -136,11 +132,14 @@ class DoubleBarrier:
         is_last = not others or self._name < others[0]
         if not is_last:
             delete_surely(self.client, self._znode, self._answer_s)
-            return (yield from self._wait_gone(others, since, ends))
-        is_over = yield from self._wait_gone(others[::-1], since, ends)
-        if is_over and ready is not None:
-            self._retry(partial(self._close, ready.version))
-        delete_surely(self.client, self._znode, self._answer_s)
+            return (yield from self._wait_gone(others, since))
+        is_over = yield from self._wait_gone(others[::-1], since)
+        try:
+            if is_over and ready is not None:
+                self._retry(partial(self._close, ready.version))
+            delete_surely(self.client, self._znode, self._answer_s)
+        except ClientTimeoutError:  # that the others have left is known
+            self.vanish()
         return is_over
 
     def __enter__(self) -> None:
@@ -155,7 +154,7 @@ class DoubleBarrier:
 
     @property
     def _answer_s(self) -> float | None:
-        return answer_time(self._ends)
+        return self._deadline.answer_s
 
     def _retry(self, ask: Callable[[], _T]) -> _T:
         """Through lost connections and sessions.  Raises ClientTimeoutError."""
@@ -164,7 +163,7 @@ class DoubleBarrier:
             try:
                 return ask()
             except ConnectionLoss:
-                left_until(self._ends)
+                left_until(self._deadline.servers_end)
                 raise
 
         return self.client.retry(ask_in_time)
@@ -209,7 +208,7 @@ class DoubleBarrier:
         found = [(name, answer.get(timeout=self._answer_s)) for name, answer in asked]
         return {name: stat.czxid for name, stat in found if stat is not None}
 
-    def _wait_gone(self, names: Sequence[str], since: int, ends: float | None) -> Steps[bool]:
+    def _wait_gone(self, names: Sequence[str], since: int) -> Steps[bool]:
         """False when one of these members is still there in the end.  One that came after a zxid belongs to the next round."""
         for path in [paths.join(self.path, name) for name in names]:
             with News() as news:
@@ -219,7 +218,7 @@ class DoubleBarrier:
                     if found is None or found.czxid > since:
                         break
                     check_may_wait(self.client, f"not all have left the barrier {self.path}")
-                    if not (yield news, _left(ends)):
+                    if not (yield news, self._deadline.left_s):
                         return False
         return True
 
@@ -229,7 +228,3 @@ class DoubleBarrier:
         transaction.delete(self._znode)
         transaction.delete(self._ready, version)
         transaction.commit_async().get(timeout=self._answer_s)
-
-
-def _left(ends: float | None) -> float | None:
-    return None if ends is None else max(0.0, ends - time.monotonic())

@@ -7,7 +7,6 @@ thread of a pool may finish what another one has got."""
 
 import random
 import threading
-import time
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
@@ -29,7 +28,7 @@ from fastzk.errors import (
     SessionExpiredError,
 )
 from fastzk.recipes.away import Pauses
-from fastzk.recipes.waiting import News, Steps, answer_time, check_may_wait
+from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait
 
 _PRIORITY_END = len("entry-100")
 _WIDTH_MAX = 64  # more takers at a time than this keep the servers busy anyway
@@ -101,8 +100,7 @@ class Taker:
         # The item of a reservation whose answer never came: it may be ours, and then nobody else gets it.
         self._unsure = ""
         self._news = News()
-        # Of the get() that runs, the time.monotonic() beyond which a server that hangs is not waited for.
-        self._ends: float | None = None
+        self._deadline = Deadline(None)  # of the get() that runs
 
     @property
     def may_have(self) -> bool:
@@ -114,13 +112,12 @@ class Taker:
 
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
-        ends = None if timeout is None else time.monotonic() + timeout
-        self._ends = ends if timeout else None
+        self._deadline = Deadline(timeout)
         pauses = Pauses(self.client)
         with self._news:
             while True:
                 try:
-                    return (yield from self._wait_for_item(ends))
+                    return (yield from self._wait_for_item())
                 except (ConnectionClosedError, AnswerLostError):
                     raise
                 except SessionExpiredError:
@@ -129,11 +126,11 @@ class Taker:
                     raise ConnectionLoss(f"the server does not answer, so nobody knows what is in {self.path}") from error
                 except ConnectionLoss as loss:
                     try:
-                        yield from pauses.pause(self._news, f"an item of {self.path}", ends)
+                        yield from pauses.pause(self._news, f"an item of {self.path}", self._deadline.ends)
                     except ClientTimeoutError:
                         raise loss from None  # nobody has seen that the queue is empty
 
-    def _wait_for_item(self, ends: float | None) -> Steps[bytes | None]:
+    def _wait_for_item(self) -> Steps[bytes | None]:
         while self._reserved is None:
             if self._reserve_first(is_watching=False):
                 break
@@ -141,7 +138,7 @@ class Taker:
             if self._reserve_first(is_watching=True):
                 break
             check_may_wait(self.client, f"the queue {self.path} is empty")
-            if not (yield self._news, None if ends is None else max(0.0, ends - time.monotonic())):
+            if not (yield self._news, self._deadline.left_s):
                 return None
         return self._reserved.value if self._reserved is not None else None
 
@@ -223,16 +220,16 @@ class Taker:
             for path in (self._entries, self._taken)
         )
         try:
-            return sorted(set(entries.get(timeout=answer_time(self._ends))) - set(taken.get(timeout=answer_time(self._ends))))
+            return sorted(set(entries.get(timeout=self._deadline.answer_s)) - set(taken.get(timeout=self._deadline.answer_s)))
         except NoNodeError:
-            self.client.ensure_path(self._entries, timeout=answer_time(self._ends))
-            self.client.ensure_path(self._taken, timeout=answer_time(self._ends))
+            self.client.ensure_path(self._entries, timeout=self._deadline.answer_s)
+            self.client.ensure_path(self._taken, timeout=self._deadline.answer_s)
             return self._free(is_watching)
 
     def _reserve(self, name: str) -> bool:
         entry = paths.join(self._entries, name)
         try:
-            value, stat = self.client.get(entry, timeout=answer_time(self._ends))
+            value, stat = self.client.get(entry, timeout=self._deadline.answer_s)
         except NoNodeError:
             return False
         transaction = self.client.transaction()

@@ -133,6 +133,20 @@ def left_until(ends: float | None) -> float | None:
     return left
 
 
-def answer_time(ends: float | None) -> float | None:
-    """For how many seconds a server is waited for by one who waits for others until a time.monotonic(); None for ever."""
-    return None if ends is None else max(ends - time.monotonic(), ANSWER_S)
+class Deadline:
+    """Of a call that waits for others.  Times are of time.monotonic(); None is never, and for ever."""
+
+    def __init__(self, timeout: float | None) -> None:
+        self.ends = None if timeout is None else time.monotonic() + timeout
+        # Of the waiting for servers that hang or are away.  A timeout of 0 is to look once, however long that takes.
+        self.servers_end = self.ends if timeout else None
+
+    @property
+    def left_s(self) -> float | None:
+        """For how many seconds the others are still waited for."""
+        return None if self.ends is None else max(0.0, self.ends - time.monotonic())
+
+    @property
+    def answer_s(self) -> float | None:
+        """For how many a server's answer is."""
+        return None if self.servers_end is None else max(self.servers_end - time.monotonic(), ANSWER_S)

@@ -10,7 +10,7 @@ from typing import Any, ClassVar, ParamSpec
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
 from fastzk.client.aio_calls import AsyncCalls, AsyncHolderClient
-from fastzk.recipes.aio.recipe import Recipe, awaited, go
+from fastzk.recipes.aio.recipe import Recipe, awaited, go, leave_block
 from fastzk.recipes.away import listener_for_silence
 from fastzk.recipes.election import GRACE_S, silence
 from fastzk.recipes.holding import LockLostError, LossListener, LossListeners
@@ -114,7 +114,7 @@ class Lock(Recipe[recipes.Lock]):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self.release()
+        await leave_block(kind, self.release())
 
 
 class WriteLock(Lock):
@@ -215,4 +215,4 @@ class Semaphore(Recipe[recipes.Semaphore]):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self.release()
+        await leave_block(kind, self.release())

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 from fastzk import paths, recipes
 from fastzk.client.aio import AsyncClient
-from fastzk.recipes.aio.recipe import Recipe, awaited, go, single
+from fastzk.recipes.aio.recipe import Recipe, awaited, go, leave_block, single
 from fastzk.recipes.aio.states import TreeCache
 from fastzk.recipes.registry import Instance, decode
 from fastzk.recipes.znodes import Identifier
@@ -44,7 +44,7 @@ class Party(Recipe[recipes.Party]):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        await self.leave()
+        await leave_block(kind, self.leave())
 
 
 class Registry(Recipe[recipes.Registry]):

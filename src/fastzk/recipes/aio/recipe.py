@@ -16,7 +16,7 @@ from typing import Any, Concatenate, Generic, NamedTuple, ParamSpec, TypeVar, ca
 from fastzk.client.aio import AsyncClient
 from fastzk.client.aio_calls import AsyncCalls
 from fastzk.recipes.away import when_back
-from fastzk.recipes.waiting import News, Steps
+from fastzk.recipes.waiting import ANSWER_S, News, Steps
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -103,6 +103,16 @@ def after_taking_back(client: AsyncClient, steps: Steps[_T]) -> Steps[_T]:
         return (yield from steps)
 
     return later()
+
+
+async def leave_block(kind: type[BaseException] | None, giving_back: Coroutine[Any, Any, object]) -> None:
+    """For __aexit__().  After an error, which may be a timeout, a server that hangs is not waited for: it is done all the same."""
+    try:
+        async with asyncio.timeout(None if kind is None else ANSWER_S) as limit:
+            await giving_back
+    except TimeoutError:
+        if not limit.expired():
+            raise
 
 
 async def until_back(client: AsyncClient) -> None:
