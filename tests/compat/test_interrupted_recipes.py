@@ -14,7 +14,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.client.flag import Flag
-from fastzk.recipes import DoubleBarrier, Lock, LockingQueue, Party, ReadLock, Semaphore
+from fastzk.recipes import DoubleBarrier, Lock, LockingQueue, Party, ReadLock, Semaphore, SetPartitioner
 from fastzk.recipes.waiting import News
 from fastzk.testing.ensemble import wait_for
 from support.interrupting import comes_back, interrupted_in
@@ -143,6 +143,22 @@ def test_an_item_is_consumed_or_given_again(clients: tuple[Client, Client]) -> N
             assert queue.get(0) == b"item", stack
             assert queue.consume(), stack
     assert moment >= 100
+
+
+def test_a_member_that_divides_a_set_can_finish(clients: tuple[Client, Client]) -> None:
+    def work(share: SetPartitioner) -> None:
+        share.release_set()
+        assert share.wait_for_acquire(WAIT_S)
+        share.finish()
+
+    for moment in itertools.count():
+        share = SetPartitioner(clients[0], "/set", {"item"}, time_boundary=0)
+        assert share.wait_for_acquire(WAIT_S)
+        if not (stack := interrupted_in(partial(work, share), moment)):
+            break
+        assert comes_back(share.finish, WAIT_S), stack
+        wait_for(lambda: not clients[0].get_ephemerals(), WAIT_S, f"what was left in {stack} to go")
+    assert moment >= 20
 
 
 @contextmanager

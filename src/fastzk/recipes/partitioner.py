@@ -34,11 +34,12 @@ from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.flag import Flag
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState
 from fastzk.errors import CancelledError, SessionExpiredError
 from fastzk.recipes.lock import Lock
-from fastzk.recipes.waiting import check_may_wait
+from fastzk.recipes.waiting import Deadline, check_may_wait
 from fastzk.recipes.znodes import Identifier, data_of, delete_later, delete_surely, with_parents
 
 # Of an identifier, those of all members, and all items: the items that are its.  All members must use the same one.
@@ -78,7 +79,7 @@ class SetPartitioner:
         there is none.  time_boundary: for how many seconds the members must have been the same before they divide anything.
         state_change_event: set at each change of the state."""
         self.state = PartitionState.ALLOCATING
-        self.state_change_event = state_change_event or threading.Event()
+        self.state_change_event = state_change_event or Flag()
         self._client = client
         self._set = set
         self._partition_func = partition_func
@@ -86,8 +87,9 @@ class SetPartitioner:
         self._time_boundary = time_boundary
         self._party = paths.join(path, "party")
         self._locks_path = paths.join(path, "locks")
-        # Guards what follows, and tells of its changes.
-        self._news = threading.Condition()
+        # Guards what follows.  News for the thread, and for who waits for items: a Condition would not outlive a Ctrl-C.
+        self._guard = threading.RLock()
+        self._news, self._state_news = Flag(), Flag()
         # The members may be others than those that this one has counted.
         self._has_changed = False
         self._items: list[Any] = []
@@ -129,19 +131,18 @@ class SetPartitioner:
     def wait_for_acquire(self, timeout: float | None = 30.0) -> bool:
         """Waits while the items are being divided, so many seconds at most; gives whether this member has its own."""
         check_may_wait(self._client, f"the items of {self._party} are being divided")
-        with self._news:
-            self._news.wait_for(lambda: not self.allocating, timeout)
-            return self.acquired
+        self._wait_for(self._state_news, lambda: not self.allocating, timeout)
+        return self.acquired
 
     def release_set(self) -> None:
         """Lets go of all items, to have them divided anew.  Nothing may be done with them any more."""
-        with self._news:
+        with self._guard:
             if not self.failed:
                 self._become(PartitionState.ALLOCATING)
 
     def finish(self) -> None:
         """Lets go of all items, and leaves.  Another member may have them when this returns."""
-        with self._news:
+        with self._guard:
             self._become(PartitionState.FAILURE)
         self._thread.join()
 
@@ -149,7 +150,7 @@ class SetPartitioner:
 
     def _on_state(self, state: ClientState) -> bool:
         if state is ClientState.LOST:
-            with self._news:
+            with self._guard:
                 self._become(PartitionState.FAILURE)
         elif state is ClientState.SUSPENDED:
             self._on_change()
@@ -159,7 +160,7 @@ class SetPartitioner:
         self._on_change()
 
     def _on_change(self) -> None:
-        with self._news:
+        with self._guard:
             self._has_changed = True
             if self.acquired:
                 self._become(PartitionState.RELEASE)
@@ -168,17 +169,29 @@ class SetPartitioner:
     def _become(self, state: PartitionState) -> None:
         if self.failed:
             return
-        self.state = state
+        # Who is woken looks when the guard is free; so after a Ctrl-C all is as before, or all have heard.
+        self._state_news.set()
         if state in (PartitionState.ALLOCATING, PartitionState.FAILURE):
-            self._items = []
             self._interrupt()
+            self._items = []
+        self.state = state
         self.state_change_event.set()
-        self._news.notify_all()
 
     def _interrupt(self) -> None:
         if self._wanted is not None:
             self._wanted.cancel()
-        self._news.notify_all()
+        self._news.set()
+
+    def _wait_for(self, news: Flag, is_so: Callable[[], bool], timeout: float | None = None) -> bool:
+        """False when it is not so after so many seconds."""
+        deadline = Deadline(timeout)
+        while True:
+            with self._guard:
+                if is_so():
+                    return True
+                news.clear()
+            if not news.wait(deadline.left_s):
+                return False
 
     # ---- the thread
 
@@ -189,7 +202,7 @@ class SetPartitioner:
         except SessionExpiredError:
             pass  # the state tells it
         finally:
-            with self._news:
+            with self._guard:
                 self._become(PartitionState.FAILURE)
             self._client.remove_listener(self._on_state)
             delete_surely(self._client, self._znode)
@@ -201,12 +214,12 @@ class SetPartitioner:
         try:
             items = self._partition_func(self._identifier, members, self._set) if self.allocating else []
             if all(self._take(item, locks) for item in items):
-                with self._news:
+                with self._guard:
                     is_mine = all(lock.is_acquired for lock in locks)
                     if self.allocating and is_mine and not self._has_changed:
                         self._items = items
                         self._become(PartitionState.ACQUIRED)
-                    self._news.wait_for(lambda: self.state in (PartitionState.ALLOCATING, PartitionState.FAILURE))
+                self._wait_for(self._news, lambda: self.state in (PartitionState.ALLOCATING, PartitionState.FAILURE))
         finally:
             for lock in locks:
                 lock.release()
@@ -214,20 +227,19 @@ class SetPartitioner:
     def _settled_members(self) -> list[str]:
         """The members, once they have been the same for long enough."""
         while True:
-            with self._news:
+            with self._guard:
                 self._has_changed = False
             names = self._client.retry(self._client.get_children, self._party, self._on_members)
             if self._znode.rpartition("/")[2] not in names:
                 raise SessionExpiredError(f"{self._znode} is gone")
-            with self._news:
-                if not self._news.wait_for(lambda: self._has_changed or self.failed, self._time_boundary) or self.failed:
-                    return [name.partition("-")[2] for name in names]
+            if not self._wait_for(self._news, lambda: self._has_changed or self.failed, self._time_boundary) or self.failed:
+                return [name.partition("-")[2] for name in names]
 
     def _take(self, item: Any, locks: list[Lock]) -> bool:
         """Waits for an item; False when the members have changed meanwhile."""
         lock = Lock(self._client, paths.join(self._locks_path, str(item)), self._identifier)
         lock.add_listener(lambda loss: self._on_change())  # the item may be another one's already
-        with self._news:
+        with self._guard:
             if self._has_changed or self.failed:
                 return False
             self._wanted = lock
@@ -238,5 +250,5 @@ class SetPartitioner:
         except CancelledError:
             return False
         finally:
-            with self._news:
+            with self._guard:
                 self._wanted = None
