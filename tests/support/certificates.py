@@ -49,13 +49,13 @@ class Authority:
         )
         return made
 
-    def between(self, name: str) -> Authority:
+    def between(self, name: str, serial: int = 7) -> Authority:
         """Another authority, which this one has signed."""
         made = Authority(self._directory, name)
         extensions = self._directory / f"{name}.ext"
         extensions.write_text("basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign\nsubjectKeyIdentifier=hash\n")
         own = ["-in", made.own.certificate, "-out", made.own.certificate, "-clrext", "-extfile", extensions]
-        self._openssl("x509", *own, "-CA", self.own.certificate, "-CAkey", self.own.key, "-set_serial", "7", "-days", "2")
+        self._openssl("x509", *own, "-CA", self.own.certificate, "-CAkey", self.own.key, "-set_serial", serial, "-days", "2")
         return made
 
     def _openssl(self, *arguments: object) -> None:

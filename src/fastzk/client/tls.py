@@ -1,7 +1,7 @@
 """What a client is told of TLS: whom it believes, and who it is; and what went wrong, in words.
 
-Rules: files are PEM, and are read anew for each connection, so new ones need no restart; while they cannot be used, what was read
-before is.  Only a client with TLS imports this."""
+Rules: files are PEM or PKCS #12, and are read anew for each connection, so new ones need no restart; while they cannot be
+used, what was read before is.  Only a client with TLS imports this."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 from fastzk.client.server_connection import NO_TLS
 from fastzk.config import ConfigError
 from fastzk.errors import ConfigurationError
-from fastzk.node.security.tls_context import read_pem
+from fastzk.node.security.tls_context import held, read_pem
 
 # What a server says of this client's certificate, as OpenSSL's reasons end.
 _ALERTS = {
@@ -116,17 +116,30 @@ class Tls:
 
         where = f"certfile {certfile}" + (f", keyfile {self._keyfile}" if self._keyfile else "")
         try:
-            context.load_cert_chain(certfile, self._keyfile, password)
+            try:
+                context.load_cert_chain(certfile, self._keyfile, password)
+            except ssl.SSLError:  # OpenSSL knows PEM only, and only as it saves it itself
+                with held(self._as_pem(certfile)) as path:
+                    context.load_cert_chain(path, password=password)
+        except ConfigError as error:
+            raise ConfigurationError(str(error)) from error
         except ssl.SSLError as error:
             if asked:
                 what = "that is not the password of the key" if asked[0] else "the key has a password: keyfile_password"
             elif error.reason and "MISMATCH" in error.reason:
                 what = "the key is that of another certificate"
             else:
-                what = "a certificate and its key are needed, in PEM"
+                what = "what stands between BEGIN and END is damaged"
             raise ConfigurationError(f"{where}: {what}") from error
         except OSError as error:
             raise ConfigurationError(f"{where}: {error.strerror}") from error
+
+    def _as_pem(self, certfile: str) -> str:
+        """The certificates and the key.  Raises ConfigError."""
+        password = (self._password or "").encode()
+        keyfile, option = (self._keyfile, "keyfile") if self._keyfile else (certfile, "certfile")
+        chain = read_pem(Path(certfile), f"certfile {certfile}", "CERTIFICATE", password)
+        return "\n".join([*chain, *read_pem(Path(keyfile), f"{option} {keyfile}", "PRIVATE KEY", password)])
 
     def explain(self, error: Exception) -> str:
         """What went wrong with a server, as behind its name."""

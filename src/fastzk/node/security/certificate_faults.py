@@ -89,8 +89,8 @@ def key_faults(tls: TlsConfig) -> list[Fault]:
     return faults
 
 
-def lasting_faults(tls: TlsConfig, context: ssl.SSLContext, own: Dated, authorities: Sequence[bytes]) -> Iterator[Fault]:
-    """Those that no time mends.  authorities: those of --tls-ca, in DER."""
+def lasting_faults(tls: TlsConfig, own: Dated, unbelieved: str) -> Iterator[Fault]:
+    """Those that no time mends.  unbelieved: what why_refused() says with the authorities of --tls-ca."""
     yield from key_faults(tls)
     if not own.hosts:
         yield _warning(f"{own.where}: names no host (subjectAltName), and most clients refuse it for that")
@@ -99,9 +99,9 @@ def lasting_faults(tls: TlsConfig, context: ssl.SSLContext, own: Dated, authorit
             f"{own.where}: is for {', '.join(own.hosts)}, and not for this machine, {socket.gethostname()}: "
             "clients refuse it unless they connect to one of these names"
         )
-    if authorities and (reason := why_refused(context, b"".join(authorities))):
+    if unbelieved:
         yield _warning(
-            f"{own.where}: who believes {tls.options}-ca {tls.authorities} alone refuses it ({reason}). Behind the node's own "
+            f"{own.where}: who believes {tls.options}-ca {tls.authorities} alone refuses it ({unbelieved}). Behind the node's own "
             "certificate must stand those between it and an authority that clients know"
         )
 

@@ -33,6 +33,7 @@ ESCAPED = ',=+<>#;"\\'
 _INTEGER, _SEQUENCE, _SET, _OID, _VERSION, _EXTENSIONS = 0x02, 0x30, 0x31, 0x06, 0xA0, 0xA3
 _TIMES = {0x17: "%y%m%d%H%M%SZ", 0x18: "%Y%m%d%H%M%SZ"}  # UTCTime, GeneralizedTime
 _HOST_NAMES = "2.5.29.17"  # subjectAltName
+_SIGNING_KEY = "2.5.29.35"  # authorityKeyIdentifier
 _PURPOSES = "2.5.29.37"  # extKeyUsage
 _SERVER_PURPOSES = ("1.3.6.1.5.5.7.3.1", "2.5.29.37.0")  # serverAuth, anyExtendedKeyUsage
 _DNS_NAME, _ADDRESS = 0x82, 0x87
@@ -87,6 +88,11 @@ def issuer_and_serial(certificate: bytes) -> tuple[bytes, int]:
     """Who has signed a certificate in DER, as a list of its authority names it, and its number.  Raises ValueError."""
     fields = _all_fields(certificate)
     return fields[2][2], int.from_bytes(fields[0][1], "big")
+
+
+def signer(certificate: bytes) -> tuple[bytes, bytes]:
+    """Who has signed a certificate in DER, and with which key, if it says so.  Raises ValueError."""
+    return issuer_and_serial(certificate)[0], _extension(certificate, _SIGNING_KEY)
 
 
 def called_back(revocations: bytes) -> tuple[bytes, list[int], datetime | None]:

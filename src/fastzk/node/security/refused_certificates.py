@@ -3,6 +3,8 @@
     an authority's list (CRL), as PEM or DER; several may stand in one file of PEM
     serial=4F0C2B...        a line as `openssl x509 -noout -serial` prints it; behind # stand remarks
 
+Rule: a list that names an authority refuses all whom that has signed.  A line does not: numbers are unique only under one issuer,
+and an authority often has the same as its first certificate.
 Rule: a list that is older than it should be still counts, and whoever is not in it is let in: a forgotten file must not take nodes
 from their ensemble.  The log tells of it."""
 
@@ -19,13 +21,39 @@ from typing import Any
 
 from fastzk.config import ConfigError
 from fastzk.node.security.certificate_faults import Fault
-from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial
+from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial, signer
 from fastzk.text_files import lines_of, text_of
 
 _LIST = re.compile(r"-----BEGIN X509 CRL-----.*?-----END X509 CRL-----", re.DOTALL)
+# What `openssl crl -text` prints before a list.
+_DESCRIPTION = re.compile(r"Certificate Revocation List \(CRL\):(?:\n(?!-----|serial\s*=).*)*(?=\n-----BEGIN X509 CRL)")
 _SERIAL = re.compile(r"(?:serial\s*=\s*)?(?:0x)?([0-9a-f][0-9a-f:]*)\s*(?:#.*)?", re.IGNORECASE)
 WHY_REFUSED = "certificate revoked (--tls-crl)"
 _REVOKED = 23  # OpenSSL's X509_V_ERR_CERT_REVOKED
+
+
+# By signer(), issuer and number of that authority and of those above it, as of the last handshake in which they were shown.
+# A session that is resumed does not show them, and a connection that is open is judged by lists that come later.
+_above: dict[tuple[bytes, bytes], list[tuple[bytes, int]]] = {}
+
+
+def noting_class(base: type[Any] = ssl.SSLObject) -> type[Any]:
+    """What a context is to make for its connections, so that Refused.has() knows the authorities of who has shaken hands."""
+
+    class Noting(base):  # type: ignore[misc]
+        """Refuses nobody."""
+
+        def do_handshake(self, *how: bool) -> None:
+            super().do_handshake(*how)
+            # SSLObject has this call from Python 3.13 on; what it wraps, from 3.10.
+            chain = [from_pem(each.public_bytes()) for each in self._sslobj.get_verified_chain() or ()]
+            try:
+                if len(chain) > 1:
+                    _above[signer(chain[0])] = [issuer_and_serial(each) for each in chain[1:]]
+            except ValueError as error:
+                raise ssl.SSLError(1, f"the certificate makes no sense: {error}") from error
+
+    return Noting
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +66,11 @@ class Refused:
     stale_after: datetime | None = None  # when there should be a newer list
 
     def has(self, certificate: bytes) -> bool:
-        """Whether a certificate in DER is one of them.  Raises ValueError when it makes no sense."""
+        """Whether a certificate in DER is one of them, or signed by one.  Raises ValueError when it makes no sense."""
         if not self.serials and not self.signed:
             return False
         issuer, serial = issuer_and_serial(certificate)
-        return serial in self.serials or (issuer, serial) in self.signed
+        return serial in self.serials or not self.signed.isdisjoint([(issuer, serial), *_above.get(signer(certificate), ())])
 
     def fault(self, now: datetime) -> Fault | None:
         """What is wrong with it at a time."""
@@ -57,7 +85,7 @@ class Refused:
         base: ssl.SSLObject, or ssl.SSLSocket."""
         refused = self
 
-        class Session(base):  # type: ignore[misc]
+        class Session(noting_class(base)):  # type: ignore[misc]
             """OpenSSL's own way would refuse everybody whose authority has no list, or an old one."""
 
             def do_handshake(self, *how: bool) -> None:
@@ -92,7 +120,7 @@ def read_refused(path: Path | None) -> Refused:
     except ValueError as error:
         raise ConfigError(f"{where}: a list in it is damaged ({error})") from error
     serials = set()
-    for number, line in lines_of(io.BytesIO(_LIST.sub(_emptied, text).encode()), where):
+    for number, line in lines_of(io.BytesIO(_LIST.sub(_emptied, _DESCRIPTION.sub(_emptied, text)).encode()), where):
         serial = _SERIAL.fullmatch(line)
         if serial is None:
             raise ConfigError(

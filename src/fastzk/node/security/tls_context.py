@@ -1,9 +1,9 @@
 """The files of TLS: certificate, key, authorities and what is refused, to contexts of ssl, again whenever they change.
 
 Rules: TLS 1.2 and newer.  Files that cannot be used are one clear error: at the start it ends the node, later it is logged and the
-context that was in use stays.  So it does while new ones are not valid and it is, or would shut the node out of its ensemble.  What
-else is wrong with them the log tells at the start, when it comes about, and once a day (certificate_faults.py).  A key's password
-stands in a file, since there is nobody to ask."""
+context that was in use stays.  So it does while new ones are not valid and it is, or would shut the node out of its ensemble,
+or lack their signers.  What else is wrong with them the log tells at the start, when it comes about, and once a day
+(certificate_faults.py).  A key's password stands in a file, since there is nobody to ask."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from datetime import datetime
 from pathlib import Path
 
 from fastzk.config import ConfigError, TlsConfig
-from fastzk.node.security.certificate_faults import Dated, Fault, lasting_faults
-from fastzk.node.security.certificates import from_pem, subject_name
+from fastzk.node.security.certificate_faults import Dated, Fault, lasting_faults, why_refused
+from fastzk.node.security.certificates import from_pem, signer, subject_name
 from fastzk.node.security.key_stores import is_store, pem_of_store
 from fastzk.node.security.refused_certificates import Refused, read_refused
 from fastzk.storage.shm import create_shared
@@ -56,6 +56,12 @@ class Loaded:
     faults: list[Fault]  # that no time mends
     refused: Refused
     shut_out: str = ""  # why other nodes with the same authorities would refuse this one
+    is_believed: bool = True  # by clients that know the same authorities
+
+    def lacks_signers(self, before: Loaded) -> bool:
+        """Whether clients would refuse it, since it was renewed without the certificates that stood behind it."""
+        is_shorter = len(self.chain) < len(before.chain) and signer(self.chain[0].der) == signer(before.chain[0].der)
+        return is_shorter and before.is_believed and not self.is_believed
 
     def is_valid(self, now: datetime) -> bool:
         """Whether clients accept the node's own certificate at a time."""
@@ -104,10 +110,15 @@ class CertificateFiles:
 
     def _is_no_worse(self, new: Loaded, now: datetime) -> bool:
         """Than what is in use."""
-        return not self.used.is_valid(now) or (new.is_valid(now) and bool(self.used.shut_out or not new.shut_out))
+        is_refused = (new.shut_out and not self.used.shut_out) or new.lacks_signers(self.used)
+        return not self.used.is_valid(now) or (new.is_valid(now) and not is_refused)
 
     def _shutting_out(self) -> list[Fault]:
         """That the newest certificates are not in use for this reason."""
+        if self._next is not None and self._next.lacks_signers(self.used):
+            text = f"the certificates have changed, and those from before stay in use: {self._next.chain[0].where}"
+            why = "behind the node's own must stand that of who has signed it, as before"
+            return [Fault(logging.ERROR, f"{text}: {why}")] if self._tells else []
         if self._next is None or not self._next.shut_out or self.used.shut_out:
             return []
         text = f"the certificates have changed, and those from before stay in use between nodes: {self._next.chain[0].where}"
@@ -154,8 +165,9 @@ def load(tls: TlsConfig) -> Loaded:
         context = make_context(tls)
         chain, authorities, refused = read_certificates(tls)
         context.sslobject_class = refused.session_class()
-        faults = lasting_faults(tls, context, chain[0], [each.der for each in authorities])
-        return Loaded(context, chain, authorities, list(faults), refused)
+        unbelieved = why_refused(context, b"".join(each.der for each in authorities)) if authorities else ""
+        faults = lasting_faults(tls, chain[0], unbelieved)
+        return Loaded(context, chain, authorities, list(faults), refused, is_believed=not unbelieved)
     except OSError as error:
         where = f"{tls.options}-cert {tls.certificate}, {tls.options}-key {tls.key}"
         raise ConfigError(f"{where}: {error.strerror or error}") from error
@@ -189,7 +201,7 @@ def make_context(tls: TlsConfig, *, is_server: bool = True) -> ssl.SSLContext:
     certificate, key, password = f"{tls.options}-cert {tls.certificate}", f"{tls.options}-key {tls.key}", _password(tls)
     chain = read_pem(tls.certificate, certificate, "CERTIFICATE", password)
     try:
-        with _held("\n".join([*chain, *_key(tls, key, password)])) as path:
+        with held("\n".join([*chain, *_key(tls, key, password)])) as path:
             context.load_cert_chain(path, password=password)
     except ssl.SSLError as error:
         if error.reason in _MISMATCHES:
@@ -202,7 +214,7 @@ def make_context(tls: TlsConfig, *, is_server: bool = True) -> ssl.SSLContext:
     if tls.authorities is not None:
         authorities = f"{tls.options}-ca {tls.authorities}"
         try:
-            with _held("\n".join(read_pem(tls.authorities, authorities, "CERTIFICATE", password))) as path:
+            with held("\n".join(read_pem(tls.authorities, authorities, "CERTIFICATE", password))) as path:
                 context.load_verify_locations(path)
         except ssl.SSLError as error:
             raise ConfigError(f"{authorities}: {error.reason or _DAMAGED}") from error
@@ -223,8 +235,7 @@ def _key(tls: TlsConfig, where: str, password: bytes) -> list[str]:
     if tls.key_password is None and any("ENCRYPTED" in block for block in blocks):
         how = f"{tls.options}-key-password-file FILE says it, or `openssl pkey -in {tls.key}` takes it off"
         raise ConfigError(f"{where}: the key has a password: {how}")
-    # An older format has headers, and an empty line behind them.
-    return [re.sub(r"(\nDEK-Info: .*)", r"\1\n", block) for block in blocks]
+    return blocks
 
 
 def _password(tls: TlsConfig) -> bytes:
@@ -265,7 +276,8 @@ def read_pem(path: Path, where: str, kind: str, password: bytes = b"") -> list[s
     if not wanted:
         others = " and ".join(dict.fromkeys(name.lower() for name in blocks.values()))
         raise ConfigError(f"{where}: there is no {kind.lower()} in it, {f'only {others}' if others else 'nor anything of PEM'}")
-    return wanted
+    # An older format of keys has headers, and an empty line behind them.
+    return [re.sub(r"(\nDEK-Info: .*)", r"\1\n", block) for block in wanted]
 
 
 def _is_cut_short(between: str, kind: str) -> bool:
@@ -276,7 +288,7 @@ def _is_cut_short(between: str, kind: str) -> bool:
 
 
 @contextmanager
-def _held(text: str) -> Iterator[str]:
+def held(text: str) -> Iterator[str]:
     """The path of a file that is in memory only, since ssl takes keys from files alone."""
     descriptor = create_shared("fastzk-tls", 0)
     try:

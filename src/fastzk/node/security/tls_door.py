@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from fastzk.config import TlsConfig
 from fastzk.data import Id
 from fastzk.node.security.certificates import subject_name
-from fastzk.node.security.refused_certificates import WHY_REFUSED
+from fastzk.node.security.refused_certificates import WHY_REFUSED, noting_class
 from fastzk.node.security.tls_context import CertificateFiles, Loaded, load
 from fastzk.wire.jute import IDS
 
@@ -79,5 +79,5 @@ class TlsDoor:
 def _read(tls: TlsConfig) -> Loaded:
     loaded = load(tls)
     # Whoever is refused is told so by let_in(): a handshake that has ended well has no word for it.
-    loaded.context.sslobject_class = ssl.SSLObject
+    loaded.context.sslobject_class = noting_class()
     return loaded
