@@ -235,7 +235,7 @@ def test_it_goes_from_one_port_with_tls_to_the_next(tmp_path: Path) -> None:
         assert client.server_info().port in ports
 
 
-def test_a_certificate_that_was_called_back_is_refused_at_once(tmp_path: Path) -> None:
+def test_a_certificate_that_was_called_back_is_refused_at_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     authority = Authority(tmp_path)
     (port,) = free_ports(1)
     alice, bob = (authority.issue(name, f"/CN={name}") for name in ("alice", "bob"))
@@ -251,9 +251,11 @@ def test_a_certificate_that_was_called_back_is_refused_at_once(tmp_path: Path) -
             wait_for(lambda: not client.connected, SECONDS, "the client to be let go of")
             assert other.connected
             assert other.exists("/") is not None
+            wait_for(lambda: "it was revoked; the client keeps trying" in caplog.text, SECONDS, "its log to say why")
             with pytest.raises(TlsError, match="refuses this client's certificate: it was revoked"):
                 Client(site.hosts, **site.files()).start()
             assert "no TLS with a client at 127.0.0.1: certificate revoked (--tls-crl)" in site.node.log_tail()
+            assert caplog.text.count("keeps trying") == 1
 
 
 def test_a_forked_process_does_not_keep_it_open(site: Site) -> None:

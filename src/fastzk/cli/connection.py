@@ -222,6 +222,8 @@ def told(error: FastzkError, place: Place) -> str:
             return why_refused(place.auth)
         case SessionClosedRequireSaslError():
             return f"{servers} answers only those who have shown who they are (--require-auth): {WHO}, or --tls-cert FILE does"
+        case TlsError() if "revoked" in where or "expired" in where:
+            return where
         case TlsError():
             return f"{where}; --tls-ca FILE says whom you believe there, --tls-cert FILE who you are"
         case UnimplementedError():

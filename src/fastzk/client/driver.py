@@ -88,7 +88,8 @@ class Driver:
         self._place_s = 0.0  # for each
         # The link is new: what its monitor says may stand there already, and then its descriptor tells nothing.
         self._has_news = False
-        self._told: list[StateChange] = []
+        self._told: list[tuple[int, str]] = []  # for the log, with its level
+        self._refusals: set[str] = set()  # that it has had since the last change of the state
         self._thread = threading.Thread(target=self._run, name="fastzk-io", daemon=True)
         # Held until that is done: after a Ctrl-C in join(), Python 3.11 takes a thread for ended.
         self._running = threading.Lock()
@@ -251,7 +252,12 @@ class Driver:
     def _lose_link(self, now: float, fault: str) -> None:
         """The next address of the host is tried, if there is one and this one has not answered at all."""
         if not self._places or self._session.phase is not Phase.OPENING:
-            self._session.on_lost(now, fault, is_refusal=self._link is not None and self._link.is_refused)
+            is_refusal = self._link is not None and self._link.is_refused
+            self._session.on_lost(now, fault, is_refusal=is_refusal)
+            # start() raises it; later it would be told by calls alone, and who waits makes none.
+            if is_refusal and self._session.session_id and fault not in self._refusals:
+                self._refusals.add(fault)
+                self._told.append((logging.WARNING, f"{fault}; the client keeps trying"))
         elif self._link is not None:
             self._close_link()
 
@@ -284,8 +290,9 @@ class Driver:
                             self._following.on_event(event)
                         else:
                             self.callbacks.put(function, event)
-                case StateChange(state, _):
-                    self._told.append(outcome)
+                case StateChange(state, reason):
+                    self._told.append((logging.INFO, f"{state.name}: {reason}"))
+                    self._refusals.clear()
                     self._on_state(state)
                     if self._following is not None:
                         self._following.on_state(state, time.monotonic())
@@ -295,8 +302,8 @@ class Driver:
 
     def _tell(self) -> None:
         """Without the lock, for where a log goes is the user's."""
-        for state, reason in self._told:
-            _log.info("%s: %s", state.name, reason)
+        for level, text in self._told:
+            _log.log(level, "%s", text)
         self._told.clear()
 
     def _finish(self) -> None:
