@@ -4,6 +4,8 @@ Method: one of each recipe asks, or gives something back, after the only node wa
 later it is started again.  What this process has used of its core meanwhile tells who has turned in circles."""
 
 import asyncio
+import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -123,14 +125,75 @@ def test_who_gives_something_back_does_not_wait_for_servers(disk: Path) -> None:
         lock.acquire()
         leases.acquire()
         party.join()
+        queue = recipes.LockingQueue(client, "/queue")
+        queue.put(b"item")
+        assert queue.get() == b"item"
         session_id = client.session_id
         nodes.nodes[0].kill9()
         wait_for(lambda: not client.connected, WAIT_S, "the loss")
         began_s = time.monotonic()
-        assert (lock.release(), leases.release(), party.leave()) == (True, True, True)
+        assert (lock.release(), leases.release(), party.leave(), queue.release()) == (True, True, True, True)
         assert time.monotonic() - began_s < WAIT_S / 4
         nodes.restart(nodes.nodes[0])
         assert (client.get_ephemerals(), client.session_id) == ([], session_id)
+
+
+def test_items_of_tasks_that_are_cancelled_meanwhile_go_back(disk: Path) -> None:
+    async def work(queue: aio.LockingQueue, all_in: asyncio.Barrier, is_gone: asyncio.Event, how: str) -> None:
+        async for _ in queue:
+            await all_in.wait()
+            await is_gone.wait()
+            if how == "works":
+                await asyncio.sleep(WAIT_S)
+            elif how == "consumes":
+                await queue.consume()
+
+    async def run(nodes: Ensemble) -> None:
+        async with AsyncClient(nodes.native_hosts, timeout=SESSION_S) as client:
+            queue, hows, session_id = aio.LockingQueue(client, "/queue"), ("works", "consumes", "goes on"), client.session_id
+            await queue.put_all([b"item"] * len(hows))
+            all_in, is_gone = asyncio.Barrier(len(hows) + 1), asyncio.Event()
+            workers = asyncio.gather(*(work(queue, all_in, is_gone, how) for how in hows))
+            await all_in.wait()
+            nodes.nodes[0].kill9()
+            is_gone.set()
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(workers, SESSION_S / 8)
+            with pytest.raises(ConnectionLoss):  # after a session's time
+                await client.get("/queue")
+            nodes.restart(nodes.nodes[0])
+            await asyncio.to_thread(wait_for, lambda: client.connected, WAIT_S, "a connection")
+            await asyncio.to_thread(wait_for, lambda: not client.blocking.get_ephemerals(), SESSION_S, "the items to go back")
+            assert (await queue.length(), client.session_id) == (len(hows), session_id)
+
+    with Ensemble(1, disk) as nodes:
+        asyncio.run(run(nodes))
+
+
+def test_a_program_ends_quietly_while_a_task_has_an_item(disk: Path) -> None:
+    program = """if True:
+        import asyncio, sys
+        from fastzk import AsyncClient
+        from fastzk.recipes.aio import LockingQueue
+
+        async def work(has_item):
+            async for _ in LockingQueue(client, "/queue"):
+                has_item.set()
+                await asyncio.sleep(99)
+
+        async def main():
+            global task
+            await client.start()
+            await LockingQueue(client, "/queue").put(b"item")
+            task = asyncio.create_task(work(has_item := asyncio.Event()))
+            await has_item.wait()
+
+        client = AsyncClient(sys.argv[1])
+        asyncio.run(main())
+    """
+    with Ensemble(1, disk) as nodes:
+        ended = subprocess.run([sys.executable, "-c", program, nodes.native_hosts], capture_output=True, text=True, check=False)
+    assert (ended.returncode, ended.stderr) == (0, "")
 
 
 def test_nobody_leads_on_whom_no_server_hears(disk: Path) -> None:

@@ -124,7 +124,9 @@ class LockingQueue:
         return self.takers.finish(threading.current_thread(), item, Taker.consume)
 
     def release(self, item: bytes | None = None) -> bool:
-        """Gives the item that is reserved back for others to take.  As consume()."""
+        """Gives the item that is reserved back for others to take.  As consume().
+
+        Without a connection it is given back as soon as there is one."""
         return self.takers.finish(threading.current_thread(), item, Taker.release)
 
 

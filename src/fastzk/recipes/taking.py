@@ -11,12 +11,15 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.results import AsyncResult
 from fastzk.client.transaction import TransactionRequest, fault_of
+from fastzk.data import ZnodeStat
+from fastzk.defs import ClientState
 from fastzk.errors import (
     AnswerLostError,
     BadVersionError,
@@ -27,7 +30,7 @@ from fastzk.errors import (
     NoNodeError,
     SessionExpiredError,
 )
-from fastzk.recipes.away import Pauses
+from fastzk.recipes.away import Pauses, when_back
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait
 
 _PRIORITY_END = len("entry-100")
@@ -98,14 +101,16 @@ class Taker:
         self._reserved: _Reserved | None = None
         self._choice = choice
         # The item of a reservation whose answer never came: it may be ours, and then nobody else gets it.
-        self._unsure = ""
+        self._unsure: _Reserved | None = None
+        # Nobody will call for its item any more.
+        self.is_abandoned = False
         self._news = News()
         self._deadline = Deadline(None)  # of the get() that runs
 
     @property
     def may_have(self) -> bool:
         """False when nothing is reserved for sure."""
-        return self._reserved is not None or self._unsure != ""
+        return self._reserved is not None or self._unsure is not None
 
     def get_steps(self, timeout: float | None = None) -> Steps[bytes | None]:
         """Reserves the first item that is free and gives it; the same one again until it is consumed or released.
@@ -159,8 +164,41 @@ class Taker:
         return self._finish(is_done=True)
 
     def release(self) -> bool:
-        """Gives the item that is reserved back for others to take.  False as with consume()."""
-        return self._finish(is_done=False)
+        """Gives the item that is reserved back for others to take.  False as with consume().
+
+        Without a connection it is given back as soon as there is one."""
+        if self.client.state is not ClientState.SUSPENDED:
+            with suppress(ConnectionLoss):
+                return self._finish(is_done=False)
+        return self.release_later()
+
+    def release_later(self) -> bool:
+        """The same without waiting; False when nothing is reserved."""
+        had = self.may_have
+        if self._reserved is not None:
+            self._send_release(self._reserved)
+        elif self._unsure is not None:
+            self._release_if_ours(self._unsure)
+        self._reserved = self._unsure = None
+        return had
+
+    def _send_release(self, item: _Reserved) -> None:
+        """It may be done twice: whoever has the item by then has raised its version."""
+
+        def on_failure(tried: AsyncResult[Any]) -> None:
+            if isinstance(tried.exception, ConnectionLoss):
+                when_back(self.client, partial(self._send_release, item))
+
+        self._ending(item, is_done=False).commit_async().on_failure(on_failure)
+
+    def _release_if_ours(self, item: _Reserved) -> None:
+        def on_found(found: AsyncResult[tuple[bytes, ZnodeStat]]) -> None:
+            if isinstance(found.exception, ConnectionLoss):
+                when_back(self.client, partial(self._release_if_ours, item))
+            elif found.value is not None and found.value[0] == self._id:
+                self._send_release(item)
+
+        self.client.get_async(paths.join(self._taken, item.name), linearizable=True).rawlink(on_found)
 
     def _finish(self, is_done: bool) -> bool:
         try:
@@ -168,7 +206,7 @@ class Taker:
         except ConnectionClosedError:
             raise
         except SessionExpiredError:
-            self._unsure = ""  # the reservation has gone with the session
+            self._unsure = None  # the reservation has gone with the session
             return False
 
     def _write_end(self, is_done: bool) -> bool:
@@ -176,30 +214,32 @@ class Taker:
             return False
         reserved = self._reserved
         assert reserved is not None, "it was there, or is again"
-        transaction = self.client.transaction()
-        entry = paths.join(self._entries, reserved.name)
-        if is_done:
-            transaction.delete(entry, reserved.version)
-        else:
-            transaction.check(entry, reserved.version)
-        transaction.delete(paths.join(self._taken, reserved.name))
-        return self._commit(transaction, reserved.name, None) is None
+        return self._commit(self._ending(reserved, is_done), reserved, reserves=False) is None
 
-    def _commit(self, transaction: TransactionRequest, name: str, then: _Reserved | None) -> Exception | None:
-        """What it has failed with; if nobody knows whether it was done, the next get() finds out.  then: what is reserved by it."""
-        self._reserved, self._unsure = None, name
+    def _ending(self, item: _Reserved, is_done: bool) -> TransactionRequest:
+        transaction = self.client.transaction()
+        entry = paths.join(self._entries, item.name)
+        if is_done:
+            transaction.delete(entry, item.version)
+        else:
+            transaction.check(entry, item.version)
+        transaction.delete(paths.join(self._taken, item.name))
+        return transaction
+
+    def _commit(self, transaction: TransactionRequest, item: _Reserved, reserves: bool) -> Exception | None:
+        """What it has failed with; if nobody knows whether it was done, the next get() finds out."""
+        self._reserved, self._unsure = None, item
         fault = fault_of(transaction.commit())
-        self._reserved, self._unsure = then if fault is None else None, ""
+        self._reserved, self._unsure = item if reserves and fault is None else None, None
         return fault
 
     def _resume(self) -> bool:
         """Takes up the item that may be reserved; False when it is not."""
-        name = self._unsure
+        item = self._unsure
         with suppress(NoNodeError):
-            if name and self.client.get(paths.join(self._taken, name), linearizable=True)[0] == self._id:
-                value, stat = self.client.get(paths.join(self._entries, name))
-                self._reserved = _Reserved(name, value, stat.version)
-        self._unsure = ""  # not before: who could not look has to look again
+            if item is not None and self.client.get(paths.join(self._taken, item.name), linearizable=True)[0] == self._id:
+                self._reserved = item
+        self._unsure = None  # not before: who could not look has to look again
         return self._reserved is not None
 
     def _reserve_first(self, is_watching: bool) -> bool:
@@ -236,7 +276,7 @@ class Taker:
         transaction.set_data(entry, value, stat.version)
         transaction.create(paths.join(self._taken, name), self._id, ephemeral=True)
         # Without a timeout: an item that is reserved and not given would be nobody's.
-        fault = self._commit(transaction, name, _Reserved(name, value, stat.version + 1))
+        fault = self._commit(transaction, _Reserved(name, value, stat.version + 1), reserves=True)
         if fault is not None and not isinstance(fault, _RACES):
             raise fault
         return fault is None
@@ -305,6 +345,11 @@ class Takers:
         """The same with a taker that is known; False when it is finished already."""
         return self._finish(next((taken for taken in list(self._taken) if taken.taker is taker), None), how)
 
+    def abandon(self, taker: Taker) -> None:
+        """Has its item go back, without waiting: now, or when a call that runs has left it."""
+        taker.is_abandoned = True
+        self.finish_own(taker, Taker.release_later)
+
     def _find(self, owner: object, item: bytes | None) -> _Taken | None:
         with self._lock:
             found = [taken for taken in self._taken if item is None or taken.item == item]
@@ -334,3 +379,5 @@ class Takers:
                     self._taken.append(taken)  # before the look, in which a Ctrl-C may come
                     if not taken.taker.may_have:
                         self._taken.pop()
+                if taken.taker.is_abandoned and how is not Taker.release_later:
+                    self.abandon(taken.taker)

@@ -1,12 +1,13 @@
 """Queue and LockingQueue for asyncio."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import suppress
 from typing import Any
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
-from fastzk.errors import ConnectionClosedError, ConnectionLoss
+from fastzk.errors import ConnectionLoss
 from fastzk.recipes.aio.recipe import Recipe, awaited, go, single, until_back
 from fastzk.recipes.queue import Item
 from fastzk.recipes.taking import Taker
@@ -76,7 +77,7 @@ class LockingQueue(Recipe[recipes.LockingQueue]):
         takers = self._recipe.takers
         taker = takers.begin(owner)
         try:
-            item = await go(self.client, taker.get_steps(), lambda _: taker.release())
+            item = await go(self.client, taker.get_steps(), lambda _: taker.release_later())
         except Exception:
             takers.end(owner, taker, None)
             raise
@@ -87,26 +88,18 @@ class LockingQueue(Recipe[recipes.LockingQueue]):
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while True:
             taker, item = await self._take(_caller())
-            finish = Taker.release
             try:
                 yield item
-                finish = Taker.consume
+                await self._consume(taker)
             finally:
-                await self._finish(taker, finish)
+                self._recipe.takers.abandon(taker)  # awaits nothing: the event loop may be about to end
 
-    async def _finish(self, taker: Taker, finish: Callable[[Taker], bool]) -> None:
-        """A loop that goes on waits for a server; one that is left does not."""
+    async def _consume(self, taker: Taker) -> None:
+        """A loop that goes on waits for a server."""
         while True:
-            try:
-                await self._call(self._recipe.takers.finish_own, taker, finish)
+            with suppress(ConnectionLoss):
+                await self._call(self._recipe.takers.finish_own, taker, Taker.consume)
                 return
-            except ConnectionClosedError:
-                if finish is Taker.consume:
-                    raise
-                return  # it has gone back with the session
-            except ConnectionLoss:
-                if finish is not Taker.consume:
-                    raise
             await until_back(self.client)
 
 
