@@ -32,6 +32,13 @@ def test_session_timeouts_are_the_operators(tmp_path: Path) -> None:
         assert "minSessionTimeout=3000\nmaxSessionTimeout=7000\n" in four_letter_word(ensemble.node(1).zk, "conf")
 
 
+def test_the_log_tells_of_a_client_that_has_seen_more(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path) as ensemble, RawClient(ensemble.node(1).zk) as client:
+        with pytest.raises(EOFError):
+            client.connect(last_zxid=0x7700000001)
+        wait_for(lambda: "sent away that has seen zxid 0x7700000001" in ensemble.node(1).log_tail(), SECONDS, "the line")
+
+
 @pytest.mark.parametrize("workers", [1, 3])
 def test_one_address_gets_so_many_connections(tmp_path: Path, workers: int) -> None:
     """Over both ports, and however many workers there are."""

@@ -94,6 +94,16 @@ def test_a_client_that_has_seen_more_is_sent_on_without_a_reply(node: Node) -> N
         assert client.server.output(client.slot) == b""
 
 
+def test_one_that_is_ahead_for_more_than_a_moment_is_told_once(node: Node) -> None:
+    for ahead, is_told in ((1, False), (1 << 32, True)):
+        client, seen = opened(node), node.machine.applied_zxid + ahead
+        client.send(connect_request(last_zxid_seen=seen))
+        assert client.server.take_ahead() is None
+        connected(node)  # which is a write
+        assert client.server.take_ahead() == ((seen, node.machine.applied_zxid) if is_told else None)
+        assert client.server.take_ahead() is None
+
+
 @pytest.mark.parametrize("password", [None, b"", b"short", b"x" * 15, b"x" * 17, b"x" * 16])
 def test_a_wrong_password_is_refused_at_once(node: Node, password: bytes | None) -> None:
     old = connected(node)

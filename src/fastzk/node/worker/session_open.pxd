@@ -14,6 +14,7 @@ cdef bint ids_meet(const buffer_t *ids, const buffer_t *wanted) noexcept nogil
 
 cdef class SessionOpen(Slots):
     cdef buffer_t super_users   # vector of Id: the certificates that may do everything
+    cdef uint64_t ahead[2]      # the zxid of the last client that had seen more than is here: since take_ahead(), and before
     cdef bint has_session(self, uint64_t session_id) noexcept nogil
     cdef uint64_t make_session_id(self) noexcept nogil
     # Each looks at what stands first in a NEW connection's input.

@@ -13,6 +13,9 @@ class SessionOpen(Slots):
     def set_super_users(self, users: Iterable[str]) -> None:
         """Say who may do everything, as `x509:NAME` for a certificate; others are not this one's business."""
 
+    def take_ahead(self) -> tuple[int, int] | None:
+        """The zxid of a client that was sent away before the last call, and the last one here, if that is still the lower."""
+
     def send_clients_on(self, count: int, are_native: bool = True) -> int:
         """Tell so many native clients that wait for nothing to go on at nodes with fewer, or close connections of the others, each
         session's once; gives how many there were."""

@@ -152,7 +152,11 @@ cdef class SessionOpen(Slots):
         cdef size_t random_needed
         cdef bint is_local
         cdef int found
-        if not handshake_decode(frame, size, &said) or <int64_t>said.last_zxid_seen > <int64_t>self.known_zxid():
+        if not handshake_decode(frame, size, &said):
+            self.end(c, slot)
+            return True
+        if <int64_t>said.last_zxid_seen > <int64_t>self.known_zxid():
+            self.ahead[0] = said.last_zxid_seen
             self.end(c, slot)                       # the client tries another node
             return True
         c.has_read_only = said.has_read_only
@@ -251,6 +255,12 @@ cdef class SessionOpen(Slots):
         store_be32(body, c.timeout_ms)
         memcpy(body + 4, c.password, PASSWORD_SIZE)
         self.put_entry(c, slot, OPCODE_CREATE_SESSION, 0, c.nonce, body, 4 + PASSWORD_SIZE)
+
+    def take_ahead(self) -> tuple[int, int] | None:
+        """What a client had seen that was sent away before the last call, and what is here, if that is still less."""
+        cdef uint64_t seen = self.ahead[1]
+        self.ahead[0], self.ahead[1] = 0, self.ahead[0]
+        return (seen, self.known_zxid()) if seen > self.known_zxid() else None
 
     cdef uint64_t known_zxid(self) noexcept nogil:
         """How far this node has applied the log; never 0, which would say that it is not known."""

@@ -135,7 +135,7 @@ class Worker:
         self._lag_checks = 0
         # Connections refused when that was logged last, how many of them for want of a descriptor; and when it may be logged again.
         self._refused = self._exhausted = self._refused_ms = 0
-        self._strangers = self._strangers_ms = 0
+        self._strangers = self._strangers_ms = self._ahead_ms = 0
         # The engine's ticks at the last look, how often they were the same, and whether that is too often to serve anybody.
         self._ticks = self._still_checks = 0
         self._is_engine_still = False
@@ -362,6 +362,7 @@ class Worker:
                     self._take_limits()
                 self._tell_refused()
                 self._tell_strangers()
+                self._tell_ahead()
                 self._look_at_certificates()
                 self._to_engine.tend()
                 loop.second()
@@ -474,6 +475,17 @@ class Worker:
                 strangers,
             )
             self._strangers, self._strangers_ms = strangers, now_ms + REFUSED_MS
+
+    def _tell_ahead(self) -> None:
+        """Logs that a client has seen more than this node, and not just for a moment, once in REFUSED_MS: it is told nothing."""
+        zxids, now_ms = self._server.take_ahead(), _monotonic_ms()
+        if zxids is not None and self._server.is_serving and now_ms >= self._ahead_ms:
+            logger.warning(
+                "a client was sent away that has seen zxid %#x, and this node is at %#x: unless the node lags, the client comes "
+                "from servers with newer data, and gets in when it is restarted",
+                *zxids,
+            )
+            self._ahead_ms = now_ms + REFUSED_MS
 
     def _check_lag(self) -> None:
         """Raises LinkError when the engine has given this worker up: nothing comes any more, so no hole would be seen.
