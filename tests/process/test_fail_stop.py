@@ -25,6 +25,7 @@ from fastzk.storage.disk import RealDisk
 from fastzk.storage.segments import scan
 from fastzk.testing.ensemble import Ensemble, Node, free_ports, monitored, wait_for
 from support.command import fastzk
+from support.stored import make_directory
 
 pytestmark = pytest.mark.process
 SECONDS = 20
@@ -183,7 +184,8 @@ LARGE_BATCH = """
 import sys
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogFailed, LogWriter, SegmentLog
-from fastzk.testing.ensemble import wait_for
+from fastzk.testing.ensemble import wait_for, free_ports
+from support.stored import make_directory
 from support.blocks import next_range
 writer = LogWriter(SegmentLog.open(RealDisk(), sys.argv[1]))
 writer.reuse_files()
@@ -412,6 +414,18 @@ def test_what_an_ordinary_user_may_not_read_is_named(one: tuple[Ensemble, Faults
         assert str(path) in found.stderr
         assert "Traceback" not in found.stderr
         shutil.chown(path, 0, 0)
+
+
+def test_so_is_a_directory_beside_zookeepers_that_was_given_to_its_user(tmp_path: Path) -> None:
+    if os.geteuid() != 0:
+        pytest.skip("only root can give a file to another user: run this test as root")
+    file, own = tmp_path / "zoo.cfg", make_directory(tmp_path / "fastzk")
+    file.write_text(f"dataDir={tmp_path}\nclientPortAddress=127.0.0.1\nclientPort={free_ports(1)[0]}\n")
+    own.chmod(0o700)
+    shutil.chown(own, NOBODY, NOBODY)
+    main = "import sys; from fastzk.node.main import main; sys.exit(main())"
+    found = run_until_it_ends([sys.executable, "-c", AS_ORDINARY, "-c", main, str(file)])
+    assert (found.returncode, str(own) in found.stderr, "Traceback" in found.stderr) == (2, True, False), found.stderr
 
 
 def run_until_it_ends(command: list[str]) -> "subprocess.CompletedProcess[str]":

@@ -22,7 +22,7 @@ from support.snapshots import new_arena
 from support.zookeeper_files import FILE_HEADER
 from support.zookeeper_snapshot import read_snapshot, shown_by
 
-CONFIG = "/zookeeper/config"
+CONFIG, QUOTAS, ROOT_QUOTA = "/zookeeper/config", "/zookeeper/quota", "/zookeeper/quota/zookeeper_limits"
 
 
 def stored(arena: Arena) -> list[tuple[object, ...]]:
@@ -48,9 +48,17 @@ def test_a_snapshot_shows_what_the_tree_did(commands: list[Command], piece_bytes
     shown, expected = found.shown(), shown_by(arena)
     members = expected[CONFIG]
     expected[CONFIG] = members._replace(data=b"", stat=members.stat._replace(dataLength=0))  # servers write it themselves
+    kept = stored(arena)
+    if ROOT_QUOTA in expected and not expected[ROOT_QUOTA].stat.numChildren:  # no server would start with it
+        del expected[ROOT_QUOTA]
+        stat = expected[QUOTAS].stat
+        expected[QUOTAS] = expected[QUOTAS]._replace(
+            stat=stat._replace(numChildren=stat.numChildren - 1, cversion=stat.cversion + 1)
+        )
+        kept = [znode for znode in kept if znode[0] != ROOT_QUOTA.encode()]
     assert shown == expected
     assert shown_by(back) == expected
-    assert stored(back) == stored(arena), "the owners of containers and times to live, which clients do not see"
+    assert stored(back) == kept, "the owners of containers and times to live, which clients do not see"
     assert found.sessions == {session: timeout_ms for session, _, timeout_ms in machine.sessions()}
     assert found.digest == (arena.applied_zxid, found.computed_digest())
     assert file.name == f"snapshot.{found.last_zxid:x}"

@@ -7,6 +7,7 @@ tests/property/test_zookeeper_snapshot.py.  ZooKeeper's own servers: tests/syste
 import errno
 import json
 import os
+import re
 from io import FileIO
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from fastzk.storage.data_directory import DataDirectory
 from fastzk.storage.steady_file import SteadyFile
 from fastzk.storage.stored_state import read_state, write_state
 from fastzk.zookeeper._snapshot_writer import SnapshotWriter
+from fastzk.zookeeper.new_directory import write_directory
 from support import _tree
 from support.snapshots import new_arena
 from support.stored import ENTRIES, MEMBERS, NODE_ID, SESSION, TIME_MS, make_directory, note_committed
@@ -140,6 +142,45 @@ def test_a_large_file_is_synced_as_it_grows(tmp_path: Path, monkeypatch: pytest.
         for _ in range(100):
             file.write(bytes(100_000))
     assert synced == [4_200_000, 8_400_000]
+
+
+def test_a_target_that_cannot_be_meant_is_not_made(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    make_directory(tmp_path / "data")
+    before = set(tmp_path.rglob("*"))
+    for source, target, says in (
+        ("data", "-", "give it a name"),
+        ("data", "''", "give it a name"),
+        ("data", "zk/version-2/", "name the directory above it"),
+        (".", "data", "SOURCE comes first"),
+        ("data", "data/zk", "name one beside it"),
+    ):
+        assert export(source, target) == 2
+        assert says in capfd.readouterr().err
+    assert set(tmp_path.rglob("*")) == before
+
+
+def test_what_becomes_of_quotas_is_told(tmp_path: Path) -> None:
+    arena = new_arena(8 << 20)
+    format_tree(arena)
+    for path, data in (
+        (b"zookeeper_limits", b"count=5,bytes=-1"),
+        *((name, None) for name in (b"soft", b"hard", b"rate")),
+        (b"soft/zookeeper_limits", b"count=2,bytes=-1=;byteHardLimit=-1;countHardLimit=-1"),
+        (b"hard/zookeeper_limits", b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=5"),
+        (b"rate/zookeeper_limits", b"count=-1,bytes=-1=;requestsPerSecond=10"),
+    ):
+        assert _tree.create(arena, b"/zookeeper/quota/" + path, data, OPEN, 1, 0, 2, TIME_MS)[0] == 0
+    writer = SnapshotWriter(arena, 1)
+    hard, rate, root = _hints(writer.contents)
+    assert re.fullmatch("1 quotas have hard limits.*enforceQuota=true", hard)
+    assert rate.startswith("1 quotas limit requests")
+    write_directory(str(tmp_path / "zk"), writer, 2)
+    znodes = exported(tmp_path / "zk").znodes
+    assert root.split()[0] not in znodes
+    assert len(znodes) == writer.contents.znodes == len(("/", "/zookeeper", "config", "quota")) + 6
 
 
 def test_what_servers_need_is_told() -> None:

@@ -46,6 +46,7 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
     from fastzk.zookeeper._snapshot_writer import SnapshotWriter
     from fastzk.zookeeper.new_directory import PIECE_BYTES, check_target, write_directory
 
+    _check_names(data, directory)
     check_target(directory)  # before all is read
     if not os.path.exists(f"{data}/{IDENTITY_NAME}") and os.path.exists(f"{data}/fastzk/{IDENTITY_NAME}"):
         data += "/fastzk"  # the dataDir of a zoo.cfg was meant
@@ -75,6 +76,21 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
     return tell_faults(state)
 
 
+def _check_names(data: str, directory: str) -> None:
+    """Raises click.UsageError for a TARGET that cannot be meant."""
+    from fastzk.storage.data_directory import IDENTITY_NAME
+
+    target = Path(os.path.realpath(directory))
+    if directory in ("", "-"):
+        raise click.UsageError("TARGET is a directory that is to be made: give it a name")
+    if target.name == "version-2":
+        raise click.UsageError(f"{directory}: version-2 is made within TARGET; name the directory above it, ZooKeeper's dataDir")
+    if os.path.exists(target / IDENTITY_NAME):
+        raise click.UsageError(f"{directory}: is the data directory of a node; SOURCE comes first, then TARGET")
+    if os.path.exists(f"{data}/{IDENTITY_NAME}") and target.is_relative_to(os.path.realpath(data)):
+        raise click.UsageError(f"{directory}: is within the node's data directory; name one beside it")
+
+
 def _hints(contents: "Contents") -> Iterator[str]:
     """What ZooKeeper would do with the directory that its owner might not expect, a line each."""
     if contents.lost_sessions:
@@ -88,6 +104,12 @@ def _hints(contents: "Contents") -> Iterator[str]:
             f"{contents.ttl_znodes} znodes have a time to live: ZooKeeper deletes them as it starts, unless its zoo.cfg has "
             "extendedTypesEnabled=true"
         )
+    if contents.hard_quotas:
+        yield f"{contents.hard_quotas} quotas have hard limits: ZooKeeper heeds them from 3.7 on, with enforceQuota=true"
+    if contents.request_limits:
+        yield f"{contents.request_limits} quotas limit requests, which ZooKeeper does not do"
+    if contents.has_root_quota:
+        yield "/zookeeper/quota/zookeeper_limits is left out: ZooKeeper does not start with it"
     if contents.largest_bytes > JUTE_BYTES_MAX:
         needed = -(-(contents.largest_bytes + REQUEST_BYTES) // JUTE_BYTES_STEP) * JUTE_BYTES_STEP
         yield (

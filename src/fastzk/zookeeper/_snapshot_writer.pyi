@@ -11,6 +11,9 @@ class Contents(NamedTuple):
     lost_sessions: int
     lost_ephemerals: int
     lost_timeout_ms: int
+    hard_quotas: int
+    request_limits: int
+    has_root_quota: bool
 
 @final
 class SnapshotWriter:

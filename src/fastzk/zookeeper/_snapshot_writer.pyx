@@ -13,10 +13,11 @@ The records are those between a snapshot's header and its first seal (new_direct
     end         string "/"
 
 The root comes first, with an empty path, and each znode behind its parent.  The key of world:anyone with all permissions is -1,
-and it is not in the table.
+and it is not in the table.  A quota of the root is left out: no server of ZooKeeper's starts with one.
 
 Two walks: ACLs stand before the znodes that have them, so the first walk numbers those in use; the second one writes."""
 
+import re
 from collections import namedtuple
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -26,6 +27,8 @@ from fastzk._core.memory.layout cimport (
     session_t, znode_t)
 from fastzk._core.memory.ref_map cimport REF_UNKNOWN, ref_map_find, ref_map_free, ref_map_put, ref_map_t
 from fastzk._core.tree.large_data cimport data_piece
+from fastzk._core.tree.namespace cimport tree_find
+from fastzk._core.tree.quota cimport quota_is_limits
 from fastzk._core.tree.znode cimport is_session_id
 from fastzk.zookeeper._digest cimport digest_of_znode
 from libc.stdint cimport uint32_t, uint64_t
@@ -40,6 +43,9 @@ cdef enum:
     STAGE_ZNODES = 1
     STAGE_DONE = 2
 
+ROOT_QUOTA = "/zookeeper/quota/zookeeper_limits"
+_HARD_LIMIT, _REQUEST_LIMIT = re.compile(rb"HardLimit=[0-9]"), re.compile(rb"requests(?:PerSecond|UnderWay)=[0-9]")
+
 cdef uint64_t PASSWORD_SEED = <uint64_t>0xb3415c00
 cdef uint64_t RANDOM_FACTOR = <uint64_t>0x5deece66d
 
@@ -47,7 +53,8 @@ cdef uint64_t RANDOM_FACTOR = <uint64_t>0x5deece66d
 # lost: of sessions that a server of ZooKeeper's lets nobody go on with (is_known).
 Contents = namedtuple(
     "Contents",
-    "znodes ttl_znodes largest_bytes largest_path sessions lost_sessions lost_ephemerals lost_timeout_ms",
+    "znodes ttl_znodes largest_bytes largest_path sessions lost_sessions lost_ephemerals lost_timeout_ms "
+    "hard_quotas request_limits has_root_quota",
     module=__name__,
 )
 
@@ -58,6 +65,8 @@ cdef class SnapshotWriter:
     cdef size_t piece_bytes
     cdef int stage              # STAGE_*
     cdef ref_t znode            # the next one
+    cdef ref_t left_out         # the root's quota, or 0
+    cdef list limits            # the data of each quota
     cdef ref_map_t acls         # interned vector -> its number, which is its key less 1
     cdef buffer_t vectors       # ref_t by number
     cdef buffer_t out
@@ -68,7 +77,11 @@ cdef class SnapshotWriter:
         self._arena = arena
         self.piece_bytes = piece_bytes
         self.znode = arena.arena.header.root
-        self.contents = Contents(*self.look_at_znodes(), *self.look_at_sessions())
+        self.limits = []
+        self.left_out = tree_find(&arena.arena, ROOT_QUOTA.encode(), len(ROOT_QUOTA))
+        if self.left_out and has_children(<const znode_t *>arena_own(&arena.arena, self.left_out)):
+            self.left_out = 0   # ZooKeeper takes only a leaf for one
+        self.contents = Contents(*self.look_at_znodes(), *self.look_at_sessions(), *self.look_at_quotas())
 
     def __dealloc__(self):
         ref_map_free(&self.acls)
@@ -89,7 +102,8 @@ cdef class SnapshotWriter:
                 self.write_acls()
                 self.stage = STAGE_ZNODES
             while self.stage == STAGE_ZNODES and self.out.size < self.piece_bytes:
-                self.write_znode(<const znode_t *>arena_own(&self._arena.arena, self.znode))
+                if self.znode != self.left_out:
+                    self.write_znode(<const znode_t *>arena_own(&self._arena.arena, self.znode))
                 self.znode = next_znode(&self._arena.arena, self.znode)
                 if self.znode == 0:
                     append_string(&self.out, b"/", 1)
@@ -104,6 +118,8 @@ cdef class SnapshotWriter:
         cdef uint64_t znodes = 0
         cdef uint64_t ttl_znodes = 0
         cdef uint32_t size = 0
+        cdef uint32_t piece_size
+        cdef const char *piece
         cdef ref_t ref = a.header.root
         with nogil:
             while ref:
@@ -113,16 +129,24 @@ cdef class SnapshotWriter:
                 if znode.data_size != NULL_DATA and znode.data_size > size:
                     size = znode.data_size
                     largest = znode
+                if quota_is_limits(znode.path, znode.path_size) and znode.data_size and znode.data_size != NULL_DATA:
+                    piece = data_piece(a, znode.data, znode.data_size, 0, &piece_size)
+                    with gil:
+                        self.limits.append(piece[:piece_size])
                 if znode.acl != a.header.acl_open and ref_map_find(&self.acls, znode.acl) == REF_UNKNOWN:
                     ref_map_put(&self.acls, znode.acl, <uint32_t>self.acls.count)
                     buffer_append(&self.vectors, &znode.acl, sizeof(znode.acl))
                 ref = next_znode(a, ref)
         if znodes != a.header.znode_count:
             raise RuntimeError(f"the tree is not sound: {znodes} znodes are found, and {a.header.znode_count} counted")
-        return znodes, ttl_znodes, size, largest.path[:largest.path_size].decode()
+        return znodes - (self.left_out != 0), ttl_znodes, size, largest.path[:largest.path_size].decode()
+
+    cdef tuple look_at_quotas(self):
+        """Counts what `Contents` ends with."""
+        return *[len(list(filter(kind.search, self.limits))) for kind in (_HARD_LIMIT, _REQUEST_LIMIT)], self.left_out != 0
 
     cdef tuple look_at_sessions(self):
-        """Counts what `Contents` ends with."""
+        """Counts what `Contents` has of them."""
         cdef arena_t *a = &self._arena.arena
         cdef const session_t *session
         cdef uint64_t lost = 0
@@ -188,11 +212,15 @@ cdef class SnapshotWriter:
         return <uint64_t>-1 if acl == self._arena.arena.header.acl_open else <uint64_t>ref_map_find(&self.acls, acl) + 1
 
 
+cdef inline bint has_children(const znode_t *znode) noexcept nogil:
+    return not is_session_id(znode.ephemeral_owner) and znode.child_count
+
+
 cdef ref_t next_znode(arena_t *a, ref_t ref) noexcept nogil:
     """The one that follows, depth first; 0 behind the last."""
     cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
     cdef const znode_t *parent
-    if not is_session_id(znode.ephemeral_owner) and znode.child_count:
+    if has_children(znode):
         return (<const child_list_t *>arena_own(a, znode.children)).child[0]
     while znode.parent:
         parent = <const znode_t *>arena_own(a, znode.parent)

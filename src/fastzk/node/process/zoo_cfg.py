@@ -12,6 +12,7 @@ import io
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import chain
 from pathlib import Path, PurePath
 from typing import NamedTuple
@@ -75,7 +76,8 @@ def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: b
     found = read_zoo_cfg(path, _read, node_id, os.environ)
     if found.data_dir and not (data_dir or is_import):
         found.remarks += _left_by_fastzk(Path(found.data_dir))
-        found.remarks += _left_by_zookeeper(Path(found.data_dir), path, Fate.MISSING if is_check else Fate.REFUSED)
+        with suppress(PermissionError):  # who opens the directory says whose it is, and what to do
+            found.remarks += _left_by_zookeeper(Path(found.data_dir), path, Fate.MISSING if is_check else Fate.REFUSED)
     return found
 
 
@@ -97,7 +99,8 @@ def _left_by_zookeeper(data_dir: Path, path: str, if_new: Fate) -> Iterator[Rema
         yield Remark(if_new, f"{text}. {takes_over}; --data-dir DIR begins with an empty one")
     elif 0 < _newest([data_dir / "vote"], data_dir.glob("log/*"), data_dir.glob("snapshots/*")) < newest:
         text = f"{left}: ZooKeeper has written there after fastzk, whose tree in {data_dir} is older"
-        yield Remark(Fate.REFUSED, f"{text}. Move {data_dir} away, and {takes_over}; or move {left} away, to go on with fastzk's")
+        other = f"or move {left} away, to go on with fastzk's: clients that ZooKeeper has served must be restarted then"
+        yield Remark(Fate.REFUSED, f"{text}. Move {data_dir} away, and {takes_over}; {other}")
 
 
 def _newest(*paths: Iterable[Path]) -> float:
