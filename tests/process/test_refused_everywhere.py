@@ -1,15 +1,17 @@
 """Goal: a certificate that --tls-crl refuses opens none of a node's ports: one listener without the list would make it worthless.
 
-Method: a real node with all ports that clients reach inside TLS; two clients of one authority, of which one is on the list."""
+Method: a real node with all ports that clients reach inside TLS; clients of one authority: one is on the list, one comes on it."""
 
 import socket
 import ssl
+from contextlib import ExitStack, closing
+from http.client import HTTPSConnection
 from pathlib import Path
 
 import pytest
 from cryptography import x509
 
-from fastzk.testing.ensemble import Address, Ensemble, free_ports
+from fastzk.testing.ensemble import Address, Ensemble, free_ports, wait_for
 from support.command import fastzk
 
 pytestmark = pytest.mark.process
@@ -17,10 +19,24 @@ pytestmark = pytest.mark.process
 SECONDS = 20.0
 
 
-def answer(address: Address, certificates: Path, name: str) -> bytes:
-    """What somebody with a certificate is told; empty when he is not let in."""
+def context_of(certificates: Path, name: str) -> ssl.SSLContext:
     context = ssl.create_default_context(cafile=str(certificates / "ca.crt"))
     context.load_cert_chain(certificates / f"client.{name}.crt", certificates / f"client.{name}.key")
+    return context
+
+
+def is_answered(connection: HTTPSConnection) -> bool:
+    """On the connection that it has, once it has one."""
+    try:
+        connection.request("GET", "/metrics")
+        return bool(connection.getresponse().read())
+    except (ssl.SSLError, ConnectionError):
+        return False
+
+
+def answer(address: Address, certificates: Path, name: str) -> bytes:
+    """What somebody with a certificate is told; empty when he is not let in."""
+    context = context_of(certificates, name)
     try:
         with (
             socket.create_connection(address, SECONDS) as plain,
@@ -33,15 +49,28 @@ def answer(address: Address, certificates: Path, name: str) -> bytes:
 
 
 def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path) -> None:
-    for words in (["ca"], ["node", "localhost"], ["client", "ann"], ["client", "eve"]):
+    for words in (["ca"], ["node", "localhost"], ["client", "ann"], ["client", "bob"], ["client", "eve"]):
         fastzk(tmp_path, "cert", *words, "--dir", str(tmp_path))
-    number = x509.load_pem_x509_certificate((tmp_path / "client.eve.crt").read_bytes()).serial_number
-    (tmp_path / "refused").write_text(f"serial={number:X}\n")
+    bob, eve = (x509.load_pem_x509_certificate((tmp_path / f"client.{name}.crt").read_bytes()) for name in ("bob", "eve"))
+    (tmp_path / "refused").write_text(f"serial={eve.serial_number:X}\n")
     ports = dict(zip(("--zk-tls", "--admin", "--metrics"), free_ports(3), strict=True))
     options = [f"--tls-crl={tmp_path}/refused", f"--tls-ca={tmp_path}/ca.crt"]
     options += [f"--tls-cert={tmp_path}/node.localhost.crt", f"--tls-key={tmp_path}/node.localhost.key"]
     options += [f"{name}={'' if name == '--zk-tls' else 'https://'}localhost:{port}" for name, port in ports.items()]
-    with Ensemble(1, tmp_path, options):
+    with Ensemble(1, tmp_path, options), ExitStack() as stack:
         for name, port in ports.items():
             assert answer(("127.0.0.1", port), tmp_path, "ann").startswith(b"HTTP/1.1 "), name
             assert answer(("127.0.0.1", port), tmp_path, "eve") == b"", name
+
+        def connected(name: str) -> list[HTTPSConnection]:
+            made = (
+                HTTPSConnection("localhost", ports[port], context=context_of(tmp_path, name)) for port in ("--admin", "--metrics")
+            )
+            return [stack.enter_context(closing(each)) for each in made]
+
+        anns, bobs = connected("ann"), connected("bob")
+        assert all(map(is_answered, anns + bobs))
+        (tmp_path / "refused").write_text(f"serial={bob.serial_number:X}\n")
+        for each in bobs:
+            wait_for(lambda each=each: not is_answered(each), SECONDS, "an open connection to be ended")
+        assert all(map(is_answered, anns))

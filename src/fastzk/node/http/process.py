@@ -71,9 +71,10 @@ async def _serve(config: HttpConfig) -> None:
                 group.create_task(HttpServer(listeners, site.respond, None).serve())
         if node.http_tls:
             files = await _certificates(node.http_tls)
-            group.create_task(_reload(files))
-            for listeners, respond in secured:
-                group.create_task(HttpServer(listeners, respond, lambda: files.context).serve())
+            servers = [HttpServer(listeners, respond, lambda: files.context) for listeners, respond in secured]
+            group.create_task(_reload(files, servers))
+            for server in servers:
+                group.create_task(server.serve())
 
 
 async def _arena(fd: int) -> Arena:
@@ -99,8 +100,10 @@ async def _certificates(tls: TlsConfig) -> CertificateFiles:
         await asyncio.sleep(RELOAD_S)
 
 
-async def _reload(files: CertificateFiles) -> None:
-    """Has other certificates used when there are some, for new connections."""
+async def _reload(files: CertificateFiles, servers: list[HttpServer]) -> None:
+    """Has other certificates used when there are some, for new connections; what is refused counts for open ones, too."""
     while True:
         files.look(datetime.now(UTC))
+        for server in servers:
+            server.end_refused(files.used.refused.has)
         await asyncio.sleep(RELOAD_S)

@@ -75,8 +75,8 @@ class HttpServer:
         self._listeners = listeners
         self._respond = respond
         self._context = context
-        # Who was heard last stands last.
-        self._connections: dict[asyncio.Task[None], None] = {}
+        # Who was heard last stands last; with the certificate that each has shown.
+        self._connections: dict[asyncio.Task[None], bytes | None] = {}
 
     async def serve(self) -> None:
         """Lets clients in, for ever."""
@@ -84,6 +84,12 @@ class HttpServer:
             for listener in self._listeners:
                 listener.setblocking(False)
                 group.create_task(self._accept(listener))
+
+    def end_refused(self, is_refused: Callable[[bytes], bool]) -> None:
+        """Lets go of the clients whose certificates are refused by now, also amid an answer."""
+        for task, certificate in self._connections.items():
+            if certificate is not None and is_refused(certificate):
+                task.cancel()
 
     async def _accept(self, listener: socket.socket) -> None:
         loop = asyncio.get_running_loop()
@@ -113,8 +119,7 @@ class HttpServer:
         """The connection whose task this is has said something."""
         task = asyncio.current_task()
         if task in self._connections:
-            del self._connections[task]
-            self._connections[task] = None
+            self._connections[task] = self._connections.pop(task)
 
     async def _serve(self, client: socket.socket, address: str) -> None:
         context = self._context() if self._context is not None else None
@@ -132,6 +137,8 @@ class HttpServer:
             return
         transport.set_write_buffer_limits(high=1, low=0)  # drain() waits until the kernel has all
         connection = _Connection(reader, asyncio.StreamWriter(transport, protocol, reader, loop), address, self._hear)
+        if (task := asyncio.current_task()) in self._connections:
+            self._connections[task] = connection.certificate
         try:
             await connection.converse(self._respond)
             transport.close()
@@ -152,8 +159,8 @@ class _Connection:
         self._address = address
         self._hear = hear
         tls = writer.get_extra_info("ssl_object")
-        certificate = tls.getpeercert(binary_form=True) if tls is not None else None
-        self._subject = subject_name(certificate) if certificate else ""
+        self.certificate: bytes | None = tls.getpeercert(binary_form=True) if tls is not None else None
+        self._subject = subject_name(self.certificate) if self.certificate else ""
 
     async def converse(self, respond: Respond) -> None:
         """Answers until one side closes.  Raises OSError or TimeoutError for who does not keep up."""

@@ -48,8 +48,9 @@ def noting_class(base: type[Any] = ssl.SSLObject) -> type[Any]:
             # SSLObject has this call from Python 3.13 on; what it wraps, from 3.10.
             chain = [from_pem(each.public_bytes()) for each in self._sslobj.get_verified_chain() or ()]
             try:
-                if len(chain) > 1:
-                    _above[signer(chain[0])] = [issuer_and_serial(each) for each in chain[1:]]
+                signed_by = signer(chain[0]) if chain else None  # of each, so that has() meets none that it cannot read
+                if signed_by is not None and len(chain) > 1:
+                    _above[signed_by] = [issuer_and_serial(each) for each in chain[1:]]
             except ValueError as error:
                 raise ssl.SSLError(1, f"the certificate makes no sense: {error}") from error
 
