@@ -175,8 +175,8 @@ def test_what_becomes_of_quotas_is_told(tmp_path: Path) -> None:
         assert _tree.create(arena, b"/zookeeper/quota/" + path, data, OPEN, 1, 0, 2, TIME_MS)[0] == 0
     writer = SnapshotWriter(arena, 1)
     hard, rate, root = _hints(writer.contents)
-    assert re.fullmatch("1 quotas have hard limits.*enforceQuota=true", hard)
-    assert rate.startswith("1 quotas limit requests")
+    assert re.fullmatch(r"quotas have hard limits \(1 of them\).*enforceQuota=true", hard)
+    assert rate.startswith("quotas limit requests (1 of them)")
     write_directory(str(tmp_path / "zk"), writer, 2)
     znodes = exported(tmp_path / "zk").znodes
     assert root.split()[0] not in znodes

@@ -105,9 +105,9 @@ def _hints(contents: "Contents") -> Iterator[str]:
             "extendedTypesEnabled=true"
         )
     if contents.hard_quotas:
-        yield f"{contents.hard_quotas} quotas have hard limits: ZooKeeper heeds them from 3.7 on, with enforceQuota=true"
+        yield f"quotas have hard limits ({contents.hard_quotas} of them): ZooKeeper heeds them from 3.7 on, with enforceQuota=true"
     if contents.request_limits:
-        yield f"{contents.request_limits} quotas limit requests, which ZooKeeper does not do"
+        yield f"quotas limit requests ({contents.request_limits} of them), which ZooKeeper does not do"
     if contents.has_root_quota:
         yield "/zookeeper/quota/zookeeper_limits is left out: ZooKeeper does not start with it"
     if contents.largest_bytes > JUTE_BYTES_MAX:
