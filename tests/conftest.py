@@ -39,7 +39,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--hosts", help="judge these servers of ZooKeeper's protocol in tests/compat, and not fastzk")
 
 
-# Files of tests/process and tests/compat that take longest, the longest first: begun last, one alone would keep all waiting.
+# Files that take longest, the longest first: begun last, one alone would keep all waiting.
 LONG = (
     "test_day",
     "test_command_line",
@@ -80,6 +80,14 @@ LONG = (
     "test_catching_up",
     "test_judged_run",
     "test_stopped_node",
+    # Of those that start no node.
+    "test_world",
+    "test_worker_engine",
+    "test_instructions",
+    "test_tree_twin",
+    "test_peer_certificates",
+    "test_client_odd_servers",
+    "test_world_gathering",
 )
 
 
