@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from fastzk.client.tls import Tls
 from fastzk.config import Address, TlsConfig
 from fastzk.errors import ConfigurationError
+from fastzk.node.security import refused_certificates
 from fastzk.node.security.certificate_faults import why_no_tls
 from fastzk.node.security.refused_certificates import WHY_REFUSED, read_refused
 from fastzk.node.security.tls_context import load
@@ -87,6 +88,40 @@ def test_whom_an_authority_has_signed_that_is_called_back_is_refused(company: Co
     again, shown = shake_hands(client, door, first.session)
     assert again.session_reused
     assert door.let_in(shown) is None
+
+
+def test_a_stolen_authority_gains_nothing_by_the_name_and_key_number_of_another(company: Company, tmp_path: Path) -> None:
+    good = company.root.between("good", serial=8)
+    bob = company.issue("bob", good)
+    copied = x509.load_pem_x509_certificate(good.own.certificate.read_bytes())
+    number = copied.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value.digest.hex(":")
+    (tmp_path / "thief").mkdir()
+    forged, extensions = Authority(tmp_path / "thief", "good"), tmp_path / "forged.ext"
+    extensions.write_text(f"basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign\nsubjectKeyIdentifier={number}\n")
+    own, stolen = forged.own.certificate, company.between.own
+    signed_by = ["-CA", stolen.certificate, "-CAkey", stolen.key, "-set_serial", "9", "-days", "2"]
+    subprocess.run(["openssl", "x509", "-in", own, "-out", own, "-clrext", "-extfile", extensions, *signed_by], check=True)
+    eve = company.issue("eve", forged)
+    eve.certificate.write_text(eve.certificate.read_text() + stolen.certificate.read_text())
+    company.call_back_between()
+    door, client = TlsDoor(company.tls, tells=False), company.client(eve)
+    first, _ = shake_hands(client, door)
+    _, bobs = shake_hands(company.client(bob), door)
+    again, shown = shake_hands(client, door, first.session)
+    assert again.session_reused
+    assert door.let_in(shown) is None
+    shake_hands(client, door)
+    assert not door.is_refused(bobs)
+
+
+def test_a_session_whose_authorities_are_forgotten_is_not_resumed(company: Company, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(refused_certificates, "NOTED_MAX", 1)
+    door, client = TlsDoor(company.tls, tells=False), company.client(company.alice)
+    first, _ = shake_hands(client, door)
+    shake_hands(company.client(company.issue("bob", company.between)), door)
+    with pytest.raises(ssl.SSLError, match="too old to be resumed"):
+        shake_hands(client, door, first.session)
+    assert door.let_in(shake_hands(client, door)[1])
 
 
 def test_so_it_is_at_other_ports_and_by_a_client(company: Company) -> None:

@@ -14,14 +14,18 @@ import io
 import logging
 import re
 import ssl
+from collections import OrderedDict
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
+from functools import lru_cache
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 from fastzk.config import ConfigError
 from fastzk.node.security.certificate_faults import Fault
-from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial, signer
+from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial
 from fastzk.text_files import lines_of, text_of
 
 _LIST = re.compile(r"-----BEGIN X509 CRL-----.*?-----END X509 CRL-----", re.DOTALL)
@@ -32,25 +36,45 @@ WHY_REFUSED = "certificate revoked (--tls-crl)"
 _REVOKED = 23  # OpenSSL's X509_V_ERR_CERT_REVOKED
 
 
-# By signer(), issuer and number of that authority and of those above it, as of the last handshake in which they were shown.
-# A session that is resumed does not show them, and a connection that is open is judged by lists that come later.
-_above: dict[tuple[bytes, bytes], list[tuple[bytes, int]]] = {}
+# By the hash of a certificate, issuer and number of the authorities above it, as of its last handshake; the oldest first.
+# A session that is resumed does not show them, and a connection that is open is judged by lists that come later.  Not by the
+# name of its signer: a stolen authority can make another one of any name.
+_above: OrderedDict[bytes, tuple[tuple[bytes, int], ...]] = OrderedDict()
+NOTED_MAX = 1 << 16
+
+
+@lru_cache(256)  # many certificates have the same
+def _numbers(authorities: tuple[str, ...]) -> tuple[tuple[bytes, int], ...]:
+    return tuple(issuer_and_serial(from_pem(each)) for each in authorities)
+
+
+def _note(certificate: bytes, chain: list[str]) -> None:
+    """chain: as it was verified, in PEM; empty in a session that is resumed.  Raises ValueError."""
+    key = sha256(certificate).digest()
+    issuer_and_serial(certificate)  # so that has() meets none that it cannot read
+    _above[key] = _numbers(tuple(chain[1:])) if chain else _above.get(key, ())
+    with suppress(KeyError):  # another thread has dropped it
+        _above.move_to_end(key)
+    while len(_above) > NOTED_MAX:
+        _above.popitem(last=False)
 
 
 def noting_class(base: type[Any] = ssl.SSLObject) -> type[Any]:
     """What a context is to make for its connections, so that Refused.has() knows the authorities of who has shaken hands."""
 
     class Noting(base):  # type: ignore[misc]
-        """Refuses nobody."""
+        """Looks at no list."""
 
         def do_handshake(self, *how: bool) -> None:
             super().do_handshake(*how)
-            # SSLObject has this call from Python 3.13 on; what it wraps, from 3.10.
-            chain = [from_pem(each.public_bytes()) for each in self._sslobj.get_verified_chain() or ()]
+            certificate = self.getpeercert(binary_form=True)
+            if certificate is None:
+                return
+            if self.session_reused and sha256(certificate).digest() not in _above:
+                raise ssl.SSLError(1, "its session is too old to be resumed")
             try:
-                signed_by = signer(chain[0]) if chain else None  # of each, so that has() meets none that it cannot read
-                if signed_by is not None and len(chain) > 1:
-                    _above[signed_by] = [issuer_and_serial(each) for each in chain[1:]]
+                # SSLObject has this call from Python 3.13 on; what it wraps, from 3.10.
+                _note(certificate, [each.public_bytes() for each in self._sslobj.get_verified_chain() or ()])
             except ValueError as error:
                 raise ssl.SSLError(1, f"the certificate makes no sense: {error}") from error
 
@@ -71,7 +95,8 @@ class Refused:
         if not self.serials and not self.signed:
             return False
         issuer, serial = issuer_and_serial(certificate)
-        return serial in self.serials or not self.signed.isdisjoint([(issuer, serial), *_above.get(signer(certificate), ())])
+        above = _above.get(sha256(certificate).digest(), ())
+        return serial in self.serials or not self.signed.isdisjoint([(issuer, serial), *above])
 
     def fault(self, now: datetime) -> Fault | None:
         """What is wrong with it at a time."""
