@@ -36,6 +36,18 @@ def test_one_holder_until_its_time_is_over(clients: Clients) -> None:
     assert not ask(clients[0], "b"), "what a later version has written is for those who know it"
 
 
+@pytest.mark.parametrize("seconds", [0.05, 1, 3])
+def test_a_lease_lasts_its_whole_duration_whenever_it_begins(clients: Clients, seconds: float) -> None:
+    duration, begin = timedelta(seconds=seconds), START + timedelta(seconds=0.9)
+
+    def ask(holder: str, now: datetime) -> bool:
+        return bool(NonBlockingLease(clients[0], "/lease", duration, holder, utcnow=lambda: now))
+
+    assert ask("a", begin)
+    assert not ask("b", begin + duration - timedelta(microseconds=1))
+    assert ask("b", begin + duration + timedelta(seconds=1))
+
+
 def test_so_many_holders_at_a_time(clients: Clients) -> None:
     obtained = [bool(MultiNonBlockingLease(clients[0], 2, "/leases", HOUR, holder)) for holder in "abcab"]
     assert obtained == [True, True, False, True, True]

@@ -10,9 +10,9 @@ asking again; who does not get it goes home.
                     ...__lock__...   held for as long as it takes to look and write
 
 The znodes are kazoo's, so that its leases and these can be shared.  **What is promised:** one holder until the time that is written
-down, whatever dies; as far as the clocks of the machines agree, for it is they who read it.  When somebody removes the record, or
-another holder stands in it, the lease is False from then on, for as long as its client listens.  A Lock needs no clocks, and ends
-with its process."""
+down, which is rounded up to a second, whatever dies; as far as the clocks of the machines agree, for it is they who read it.  When
+somebody removes the record, or another holder stands in it, the lease is False from then on, for as long as its client listens.
+A Lock needs no clocks, and ends with its process."""
 
 import json
 import socket
@@ -34,6 +34,7 @@ from fastzk.recipes.znodes import Identifier, check_type, data_of
 _VERSION = 1
 # To the second, and such that the later one is the greater text.
 _TIME = "%Y-%m-%dT%H:%M:%S"
+_ROUNDING = timedelta(microseconds=999_999)  # up: nobody else gets a lease before its duration is over
 
 Clock = Callable[[], datetime]
 
@@ -58,7 +59,7 @@ class NonBlockingLease:
         lock = Lock(client, path, self.holder)
         with lock:
             now = utcnow()
-            record = {"version": _VERSION, "holder": self.holder, "end": (now + duration).strftime(_TIME)}
+            record = {"version": _VERSION, "holder": self.holder, "end": (now + duration + _ROUNDING).strftime(_TIME)}
             found = _read(client, self._znode)
             # A later version is for those who know it.
             if found and (found["version"] != _VERSION or (found["holder"] != self.holder and now.strftime(_TIME) < found["end"])):
