@@ -182,6 +182,13 @@ def test_a_server_s_certificate_can_be_called_back(server: Server, tmp_path: Pat
     tunnels.close()
 
 
+def test_a_server_that_was_killed_is_not_taken_for_one_without_tls() -> None:
+    error = ssl.SSLError(ssl.SSL_ERROR_SYSCALL, "unexpected eof while reading")  # as Python 3.14 gives it after a broken pipe
+    error.reason = "UNEXPECTED_EOF_WHILE_READING"
+    assert not Tls.is_refused(error)
+    assert Tls().explain(error) == "ended the connection instead of speaking TLS"
+
+
 def test_new_files_are_for_the_next_connection(server: Server, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     (tmp_path / "other").mkdir()
     known, other = server.authority.own.certificate.read_text(), Authority(tmp_path / "other").own.certificate.read_text()

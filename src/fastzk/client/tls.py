@@ -147,7 +147,7 @@ class Tls:
             if error.verify_code in _UNKNOWN_SIGNER:
                 return f"has a certificate that nobody in {self.ca or 'the list of this system'} has signed"
             return f"has a certificate that is refused: {error.verify_message.rstrip('.')}"
-        if isinstance(error, _ENDED):
+        if _has_ended(error):
             return "ended the connection instead of speaking TLS"
         if isinstance(error, ssl.SSLError):
             reason = error.reason or str(error)
@@ -158,4 +158,9 @@ class Tls:
     @staticmethod
     def is_refused(error: Exception) -> bool:
         """Whether time will not mend it: one side does not believe the other, or does not speak TLS."""
-        return isinstance(error, ssl.SSLError) and not isinstance(error, _ENDED)
+        return isinstance(error, ssl.SSLError) and not _has_ended(error)
+
+
+def _has_ended(error: Exception) -> bool:
+    # After a broken pipe newer Pythons give the end that follows as a plain SSLError.
+    return isinstance(error, _ENDED) or getattr(error, "reason", None) == "UNEXPECTED_EOF_WHILE_READING"
