@@ -182,7 +182,7 @@ class NotEmptyError(ZookeeperError):
 
 @_coded(ErrorCode.SESSION_EXPIRED)
 class SessionExpiredError(ZookeeperError):
-    """The session has expired: its ephemeral znodes are gone."""
+    """The session has expired: its ephemeral znodes are gone.  A write that waited for its answer may have been done."""
 
 
 @_coded(ErrorCode.INVALID_CALLBACK)

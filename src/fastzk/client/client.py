@@ -75,8 +75,8 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
     Every call but an _async one takes a `timeout`: for how many seconds it waits for its answer.  Beyond them it raises
     ClientTimeoutError, and the request is not taken back: a write may have been done, or be done yet.
     Every call raises ConnectionClosedError when the client is not started; SessionExpiredError when the session ended
-    while the call waited; ConnectionLoss when no server could be reached for as long as a session lives (a write that had
-    been sent may have been done); AuthFailedError when a server refused add_auth(); ForkedError in a forked process;
+    while the call waited; ConnectionLoss when no server could be reached for as long as a session lives (with both a write that
+    had been sent may have been done); AuthFailedError when a server refused add_auth(); ForkedError in a forked process;
     TypeError and InvalidPathError for arguments that make no sense, BadArgumentsError for a request that is too large;
     NoAuthError when the ACL does not allow it.  What a call raises besides stands at the call."""
 

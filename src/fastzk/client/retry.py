@@ -45,7 +45,7 @@ class Backoff:
 class Retry:
     """Repeats a call for as long as it fails for want of a connection (kazoo: KazooRetry), but no read that seems to end them.
 
-    A write that failed with ConnectionLoss may have been done: repeat only what may be done twice.  An instance keeps
+    A write that failed for a lost connection or session may have been done: repeat only what may be done twice.  An instance keeps
     nothing between calls and serves any number of threads."""
 
     def __init__(
