@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from fastzk.testing.ensemble import Address, Ensemble, free_ports, wait_for
+from fastzk.testing.ensemble import Address, Ensemble, four_letter_word, free_ports, wait_for
 from support.command import fastzk
 
 pytestmark = pytest.mark.process
@@ -57,10 +57,15 @@ def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path) -> None:
     options = [f"--tls-crl={tmp_path}/refused", f"--tls-ca={tmp_path}/ca.crt"]
     options += [f"--tls-cert={tmp_path}/node.localhost.crt", f"--tls-key={tmp_path}/node.localhost.key"]
     options += [f"{name}={'' if name == '--zk-tls' else 'https://'}localhost:{port}" for name, port in ports.items()]
-    with Ensemble(1, tmp_path, options), ExitStack() as stack:
+    with Ensemble(1, tmp_path, options) as ensemble, ExitStack() as stack:
+        node = ensemble.node(1)
+        log = node.log_path
         for name, port in ports.items():
             assert answer(("127.0.0.1", port), tmp_path, "ann").startswith(b"HTTP/1.1 "), name
             assert answer(("127.0.0.1", port), tmp_path, "eve") == b"", name
+        told = f"no TLS with a client at 127.0.0.1: certificate revoked (--tls-crl): that of 'CN=eve', serial={eve.serial_number:X}"
+        wait_for(lambda: log.read_text().count(told) == len(ports), SECONDS, "the log to say whom each port has refused")
+        wait_for(lambda: "zk_tls_failures\t1\n" in four_letter_word(node.zk, "mntr"), SECONDS, "that of --zk-tls to be counted")
 
         def connected(name: str) -> list[HTTPSConnection]:
             made = (
@@ -70,7 +75,10 @@ def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path) -> None:
 
         anns, bobs = connected("ann"), connected("bob")
         assert all(map(is_answered, anns + bobs))
-        (tmp_path / "refused").write_text(f"serial={bob.serial_number:X}\n")
+        (tmp_path / "new").write_text(f"serial={bob.serial_number:X}\n")
+        (tmp_path / "new").replace(tmp_path / "refused")
         for each in bobs:
             wait_for(lambda each=each: not is_answered(each), SECONDS, "an open connection to be ended")
         assert all(map(is_answered, anns))
+        wait_for(lambda: not answer(("127.0.0.1", ports["--zk-tls"]), tmp_path, "bob"), SECONDS, "the worker to have the new list")
+        assert log.read_text().count("have changed and are in use") == 1, "one process tells of the files"

@@ -127,8 +127,10 @@ def test_a_session_whose_authorities_are_forgotten_is_not_resumed(company: Compa
 def test_so_it_is_at_other_ports_and_by_a_client(company: Company) -> None:
     server = load(company.tls).context
     company.call_back_between()
-    assert why_no_tls(company.client(company.alice), load(company.tls).context, is_mutual=True) == WHY_REFUSED
-    assert why_no_tls(company.client(company.alice, crl=str(company.crl)), server, is_mutual=True) == WHY_REFUSED
+    assert why_no_tls(company.client(company.alice), load(company.tls).context, is_mutual=True).startswith(
+        f"{WHY_REFUSED}: an authority above 'CN=alice', serial="
+    )
+    assert why_no_tls(company.client(company.alice, crl=str(company.crl)), server, is_mutual=True).startswith(WHY_REFUSED)
 
 
 def test_a_line_with_the_number_of_an_authority_refuses_nobody_else(company: Company) -> None:

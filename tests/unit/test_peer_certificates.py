@@ -290,3 +290,7 @@ def test_who_is_called_back_or_expires_is_cut_off(tmp_path: Path, caplog: pytest
         pair.until(lambda: "node 2 is refused from now on: certificate revoked (--tls-crl)" in caplog.text)
         pair.until(lambda: not pair.one.send(2, [b"to a thief"]))
         pair.until(lambda: "cannot be reached at 127.0.0.1" in caplog.text)
+        pair.until(lambda: pair.two.refusals() == 0)  # who calls again is closed on, and does not hear why
+        pair.files[2].refuse(stolen)
+        pair.look()
+        assert pair.two.refusals() == 1, "but by its own list"

@@ -101,4 +101,5 @@ def test_a_port_for_clients_lets_nobody_in_whom_the_list_names(tmp_path: Path) -
         client.check_hostname = False
         client.load_cert_chain(own)
         client.load_verify_locations(believed)
-        assert why_no_tls(client, server, is_mutual=True) == ("certificate revoked (--tls-crl)" if is_refused else "")
+        whose = f"that of {certificate.subject.rfc4514_string()!r}, serial={certificate.serial_number:X}"
+        assert why_no_tls(client, server, is_mutual=True) == (f"certificate revoked (--tls-crl): {whose}" if is_refused else "")

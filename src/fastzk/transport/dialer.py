@@ -65,7 +65,7 @@ class Dialer:
     @property
     def is_refused(self) -> bool:
         """Whether no new connection can be made, since one side refuses the other."""
-        return self._was_refused or self._is_successor_refused
+        return self._was_refused or self._is_successor_refused or self._is_called_back()
 
     def tend(self, now_s: float) -> None:
         """Takes the next step, if it is time for one."""
@@ -111,7 +111,8 @@ class Dialer:
             self._due_s = now_s + AGAIN_S
             self._tell(fault, now_s)
         elif now_s - self._missed_s >= PATIENCE_S:
-            self._tell(f"{fault}; is it running, and is that its port for other nodes (--peers)?", now_s)
+            hint = "is it running, and is that its port for other nodes (--peers)?"
+            self._tell(f"{fault}; {'this node has a certificate that is revoked' if self._is_called_back() else hint}", now_s)
         connection.close()
 
     def end_successor(self, now_s: float) -> None:
@@ -152,6 +153,10 @@ class Dialer:
 
     def _counts_as_refused(self, connection: Connection) -> bool:
         return connection.is_refused and self._tls is not None and self._tls.is_needed
+
+    def _is_called_back(self) -> bool:
+        """Others close on such a node without a word: the handshake has ended well by then."""
+        return self._tls is not None and self._tls.is_needed and self._tls.credentials.is_called_back
 
     def _is_outdated(self, connection: Connection) -> bool:
         if self._tls is None:

@@ -34,6 +34,10 @@ class Credentials(Protocol):
     def believed(self) -> object:
         """The authorities, and what is refused all the same: the same for the same."""
 
+    @property
+    def is_called_back(self) -> bool:
+        """Whether the node's own certificate is refused all the same."""
+
     def why_over(self, certificate: bytes, wall_s: float) -> str:
         """Why a certificate that was good is so no more; "" when it still is."""
 

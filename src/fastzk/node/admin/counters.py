@@ -131,6 +131,7 @@ OWN_COUNTERS = (
     Counter(LOOP, "resends", COUNTER, "", "times that a worker sent its unanswered writes again"),
     Counter(LOOP, "tls_connections", GAUGE, "", "connections inside TLS"),
     Counter(LOOP, "tls_refused", COUNTER, "", "connections for which there was no room inside TLS", "tls_refused_connections"),
+    Counter(WORKER, "tls_failures", COUNTER, "", "connections to --zk-tls that were refused for a certificate, or a fault of TLS"),
     Counter(
         WORKER,
         "tls_certificate_days",

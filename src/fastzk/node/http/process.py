@@ -46,8 +46,6 @@ class HttpConfig:
 
 def run_http(config: HttpConfig) -> None:
     """Serves until it is killed: it has nothing to end in order."""
-    if config.node.tls:
-        logging.getLogger("fastzk.gate").setLevel(logging.CRITICAL)  # the workers tell of the same certificates
     asyncio.run(_serve(config))
 
 
@@ -70,7 +68,9 @@ async def _serve(config: HttpConfig) -> None:
             else:
                 group.create_task(HttpServer(listeners, site.respond, None).serve())
         if node.http_tls:
-            files = await _certificates(node.http_tls)
+            # Where a worker or the engine has the same files, that one tells the log of them.
+            is_shared = any(tls is not None and tls.options == node.http_tls.options for tls in (node.tls, node.peer_tls))
+            files = await _certificates(node.http_tls, tells=not is_shared)
             servers = [HttpServer(listeners, respond, lambda: files.context) for listeners, respond in secured]
             group.create_task(_reload(files, servers))
             for server in servers:
@@ -87,12 +87,12 @@ async def _arena(fd: int) -> Arena:
             await asyncio.sleep(ARENA_S)
 
 
-async def _certificates(tls: TlsConfig) -> CertificateFiles:
+async def _certificates(tls: TlsConfig, *, tells: bool) -> CertificateFiles:
     """Those of the node.  It has begun with some that can be used, but this process may be newer than those on disk."""
     told = ""
     while True:
         try:
-            return CertificateFiles(tls)
+            return CertificateFiles(tls, tells=tells)
         except ConfigError as error:
             if str(error) != told:
                 logger.error("no HTTP inside TLS, the certificates cannot be used: %s", error)
@@ -105,5 +105,6 @@ async def _reload(files: CertificateFiles, servers: list[HttpServer]) -> None:
     while True:
         files.look(datetime.now(UTC))
         for server in servers:
+            server.refusals.on_second()
             server.end_refused(files.used.refused.has)
         await asyncio.sleep(RELOAD_S)

@@ -24,6 +24,7 @@ from urllib.parse import parse_qsl, unquote
 import h11
 
 from fastzk.node.security.certificates import subject_name
+from fastzk.node.security.refusal_log import RefusalLog
 
 HTTP_CONNECTIONS_MAX = 64
 HEAD_BYTES_MAX = 16 << 10
@@ -75,6 +76,7 @@ class HttpServer:
         self._listeners = listeners
         self._respond = respond
         self._context = context
+        self.refusals = RefusalLog(logger)
         # Who was heard last stands last; with the certificate that each has shown.
         self._connections: dict[asyncio.Task[None], bytes | None] = {}
 
@@ -131,8 +133,11 @@ class HttpServer:
             transport, _ = await loop.connect_accepted_socket(
                 lambda: protocol, client, ssl=context, ssl_handshake_timeout=seconds, ssl_shutdown_timeout=seconds
             )
-        except OSError as error:  # of TLS, too, and its timeouts
-            logger.debug("no TLS with a client at %s: %s", address, error)
+        except OSError as error:
+            if isinstance(error, ssl.SSLError):
+                self.refusals.tell(address, error)
+            else:  # it has said nothing, as a probe of the port
+                logger.debug("no TLS with a client at %s: %s", address, error)
             client.close()
             return
         transport.set_write_buffer_limits(high=1, low=0)  # drain() waits until the kernel has all

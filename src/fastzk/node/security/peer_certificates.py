@@ -93,6 +93,7 @@ class PeerCredentials(Loaded):
     """What a node shows to others, and whom it believes, as its files were at one time."""
 
     caller: ssl.SSLContext = field(kw_only=True)  # for connections that it makes
+    is_called_back: bool = field(kw_only=True)
 
     @property
     def called(self) -> ssl.SSLContext:
@@ -169,5 +170,6 @@ class PeerCertificates:
         if why := why_no_tls(caller, called, is_mutual=True) or why_not(chain[0].der, self._node_id, tls.address.host):
             level, what = (logging.ERROR, "will") if self.is_needed else (logging.WARNING, "would, if they demanded TLS,")
             faults.append(Fault(level, f"{chain[0].where}: other nodes {what} refuse this one: {why}"))
-        shut_out = "" if why == WHY_REFUSED else why  # a list counts, whomever it has
-        return PeerCredentials(called, chain, authorities, faults, refused, shut_out, caller=caller)
+        is_called_back = why.startswith(WHY_REFUSED)
+        shut_out = "" if is_called_back else why  # a list counts, whomever it has
+        return PeerCredentials(called, chain, authorities, faults, refused, shut_out, caller=caller, is_called_back=is_called_back)

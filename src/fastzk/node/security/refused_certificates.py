@@ -25,7 +25,7 @@ from typing import Any
 
 from fastzk.config import ConfigError
 from fastzk.node.security.certificate_faults import Fault
-from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial
+from fastzk.node.security.certificates import called_back, from_pem, issuer_and_serial, subject_name
 from fastzk.text_files import lines_of, text_of
 
 _LIST = re.compile(r"-----BEGIN X509 CRL-----.*?-----END X509 CRL-----", re.DOTALL)
@@ -98,6 +98,15 @@ class Refused:
         above = _above.get(sha256(certificate).digest(), ())
         return serial in self.serials or not self.signed.isdisjoint([(issuer, serial), *above])
 
+    def refusal(self, certificate: bytes) -> ssl.SSLCertVerificationError:
+        """What to raise for one that it has: that says whose it is.  Raises ValueError when it makes no sense."""
+        issuer, serial = issuer_and_serial(certificate)
+        is_named = serial in self.serials or (issuer, serial) in self.signed
+        whose = f"{'that of' if is_named else 'an authority above'} {subject_name(certificate)!r}, serial={serial:X}"
+        error = ssl.SSLCertVerificationError(1, f"{WHY_REFUSED}: {whose}")
+        error.verify_code, error.verify_message = _REVOKED, f"{WHY_REFUSED}: {whose}"
+        return error
+
     def fault(self, now: datetime) -> Fault | None:
         """What is wrong with it at a time."""
         if self.stale_after is None or now <= self.stale_after:
@@ -118,12 +127,10 @@ class Refused:
                 super().do_handshake(*how)
                 certificate = self.getpeercert(binary_form=True)
                 try:
-                    is_refused = certificate is not None and refused.has(certificate)
+                    refusal = refused.refusal(certificate) if certificate is not None and refused.has(certificate) else None
                 except ValueError as error:
                     raise ssl.SSLError(1, f"the certificate makes no sense: {error}") from error
-                if is_refused:
-                    refusal = ssl.SSLCertVerificationError(1, WHY_REFUSED)
-                    refusal.verify_code, refusal.verify_message = _REVOKED, WHY_REFUSED
+                if refusal is not None:
                     raise refusal
 
         return Session

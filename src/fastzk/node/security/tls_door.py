@@ -2,8 +2,8 @@
 
 The name in a client's certificate is an identity of scheme x509, written as ZooKeeper writes it (certificates.py).
 
-Rules: each worker has its own; certificates that change on disk are read anew within a second, for new connections, and what cannot
-be read leaves the old in use.  Who could not be let in is logged, but never more than one line a second for long."""
+Rule: each worker has its own; certificates that change on disk are read anew within a second, for new connections, and what cannot
+be read leaves the old in use."""
 
 from __future__ import annotations
 
@@ -14,11 +14,10 @@ from datetime import UTC, datetime
 from fastzk.config import TlsConfig
 from fastzk.data import Id
 from fastzk.node.security.certificates import subject_name
-from fastzk.node.security.refused_certificates import WHY_REFUSED, noting_class
+from fastzk.node.security.refusal_log import RefusalLog
+from fastzk.node.security.refused_certificates import noting_class
 from fastzk.node.security.tls_context import CertificateFiles, Loaded, load
 from fastzk.wire.jute import IDS
-
-LINES_MAX = 10  # of the log at once, of clients that could not be let in; then one a second
 
 logger = logging.getLogger("fastzk.gate")
 
@@ -26,13 +25,10 @@ logger = logging.getLogger("fastzk.gate")
 class TlsDoor:
     """One worker's.  Raises ConfigError when the certificates cannot be used."""
 
-    refusal = OSError(WHY_REFUSED)
-
     def __init__(self, tls: TlsConfig, *, tells: bool) -> None:
         """tells: whether the log hears from this one what is wrong with the certificates."""
         self._files = CertificateFiles(tls, _read, tells=tells)
-        self._failed = 0
-        self._lines_left = LINES_MAX
+        self.refusals = RefusalLog(logger)
 
     @property
     def context(self) -> ssl.SSLContext:
@@ -61,19 +57,14 @@ class TlsDoor:
 
     def look(self) -> bool:
         """Once a second.  True when there are other files than before."""
-        self._lines_left = min(self._lines_left + 1, LINES_MAX)
+        self.refusals.on_second()
         used = self._files.used
         self._files.look(datetime.now(UTC))
         return self._files.used is not used
 
-    def complain(self, address: str, error: Exception) -> None:
-        """A client could not be let in, or stays no longer."""
-        self._failed += 1
-        if self._lines_left > 0:
-            self._lines_left -= 1
-            said = (getattr(error, name, None) for name in ("verify_message", "reason"))  # of ssl; the first says more
-            reason = next(filter(None, said), None) or str(error) or type(error).__name__
-            logger.warning("no TLS with a client at %s: %s (%d so far)", address, reason, self._failed)
+    def refusal(self, certificate: bytes) -> Exception:
+        """Why let_in() has refused it, though the list may be another one by now."""
+        return self._files.used.refused.refusal(certificate)
 
 
 def _read(tls: TlsConfig) -> Loaded:

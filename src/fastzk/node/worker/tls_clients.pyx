@@ -44,7 +44,7 @@ cdef class TlsClients:
         try:
             end = TlsEnd(self.door.context, is_server=True)
         except Exception as error:
-            self.door.complain("", error)
+            self.door.refusals.tell("", error)
             return NULL
         Py_INCREF(end)
         return <void *>end
@@ -68,7 +68,7 @@ cdef class TlsClients:
             return self.unsealed(t, at, size)
         except Exception as error:
             buffer_clear(&self.plain)
-            self.door.complain(c.address.text[:c.address.size].decode() if c.address != NULL else "", error)
+            self.door.refusals.tell(c.address.text[:c.address.size].decode() if c.address != NULL else "", error)
             return TLS_FAULT
 
     cdef int unsealed(self, tls_t *t, const char *at, size_t size) except -1:
@@ -102,7 +102,7 @@ cdef class TlsClients:
             if buffer_begin(&self.plain)[0] == <char>0xff:
                 end.seal(NATIVE_REFUSAL, NATIVE_REFUSAL_BYTES)
                 self.keep(t, end.take())
-            raise self.door.refusal
+            raise self.door.refusal(end.certificate)
         if end.outgoing.pending > ASKED_BYTES_MAX:
             raise ValueError("asks for handshakes again and again, and for nothing else")
         return found | TLS_ENDED if end.has_ended else found

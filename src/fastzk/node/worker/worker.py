@@ -270,6 +270,7 @@ class Worker:
                 self._loop.end_refused(self._door.is_refused)
             self._stats.count(self._config.stats_slot, "tls_certificate_days", self._door.days_left + 1)
             self._stats.count(self._config.stats_slot, "client_files_unused", int(self._door.has_unused))
+            self._stats.count(self._config.stats_slot, "tls_failures", self._door.refusals.count)
         elif self._config.tls is not None:
             self._open_door(self._config.tls)
 
