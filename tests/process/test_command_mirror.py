@@ -196,3 +196,10 @@ def test_a_copy_is_kept_level(
         wait_for(is_level, WAIT_S, "the copy to have what came while nobody watched")
         mirroring.send_signal(signal.SIGINT)
         assert mirroring.wait(WAIT_S) == 0
+
+
+def test_a_wrong_port_of_the_target_is_told_as_the_target_s(nodes: tuple[Ensemble, Ensemble], tmp_path: Path) -> None:
+    words = ("-s", nodes[0].native_hosts, "--connect-timeout", "0.3", "mirror", "--once", "--to", nodes[1].zk_hosts, "/a", "/b")
+    said = fastzk(tmp_path, *words, code=69).stderr
+    assert f"--to: no server answers at {nodes[1].zk_hosts}" in said
+    assert f"or say zk://{nodes[1].zk_hosts}" in said

@@ -3,6 +3,7 @@
 Rules: answers go to standard output, all else to standard error.  With `-o json` an answer is one line of JSON.
 Errors say what happened and what to do (told())."""
 
+import os
 import sys
 from typing import TYPE_CHECKING, Any
 
@@ -41,6 +42,12 @@ if TYPE_CHECKING:
 CONNECT_S_MAX = 5.0  # unless --connect-timeout says otherwise
 WHO = "--auth-file FILE says who you are"
 WHO_RULES = "--auth-file FILE or --tls-cert FILE says who you are, and --super-user or --super-digest-file at the nodes who that is"
+
+
+class NoServer(click.ClickException):
+    """None answers, or leads, where one is needed."""
+
+    exit_code = os.EX_UNAVAILABLE
 
 
 class Connection:

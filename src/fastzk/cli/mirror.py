@@ -20,7 +20,7 @@ from itertools import chain
 import click
 
 from fastzk import paths
-from fastzk.cli.connection import Connection, pass_connection, wait_connected
+from fastzk.cli.connection import Connection, NoServer, pass_connection, told, wait_connected
 from fastzk.cli.contexts import place_of
 from fastzk.cli.copying import (
     CHANGES_TOLD_MAX,
@@ -41,7 +41,15 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
-from fastzk.errors import ConnectionLoss, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
+from fastzk.errors import (
+    ClientTimeoutError,
+    ConnectionLoss,
+    NoAuthError,
+    NoNodeError,
+    SessionExpiredError,
+    TlsError,
+    UnimplementedError,
+)
 
 POLL_S = 5.0
 LEVEL_S = 1.0  # a copy that is behind by less is level
@@ -203,13 +211,14 @@ class Mirror:
 def mirror(connection: Connection, source: str, target: str, to: str | None, once: bool, is_deleting: bool) -> None:
     """Copies SOURCE with all below it to TARGET, and keeps the copy level until Ctrl-C.
 
-    The servers tell of data, not of ACLs: one that changes alone is copied when the command is started again."""
+    The servers tell of data, not of ACLs: one that changes alone is copied when the command is started again.  Containers and
+    znodes with a time to live become ordinary ones."""
     source, target = paths.normalise(source), paths.normalise(target)
     if to is None and connection.is_stored:
         raise click.UsageError("--data-dir can only be looked at; --to HOST:PORT,... says where TARGET is")
     other = None if to is None else connection.elsewhere(place_of(to, connection))
     with nullcontext() if other is None else closing(other):
-        there = connection.client if other is None else other.client
+        there = connection.client if other is None else _client_at(other)
         if _are_within(source, target) and (other is None or _are_one(connection.client, there)):
             raise click.UsageError(f"of {source} and {target} one is within the other")
         work = Mirror(connection.client, source, there, target, is_deleting)
@@ -226,6 +235,14 @@ def mirror(connection: Connection, source: str, target: str, to: str | None, onc
 
 
 COMMANDS: Sequence[click.Command] = [mirror]
+
+
+def _client_at(other: Connection) -> Client:
+    """Raises NoServer, which tells of that place and not of the source's."""
+    try:
+        return other.client
+    except (ClientTimeoutError, TlsError) as error:
+        raise NoServer(f"--to: {told(error, other.place)}") from error
 
 
 def _run(connection: Connection, work: Mirror) -> None:
