@@ -5,7 +5,9 @@ servers.  A whole move, with real servers under load, is in tests/systems/test_t
 
 import json
 import re
+import signal
 import socket
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,7 +15,8 @@ import pexpect
 import pytest
 
 from fastzk.addresses import Address
-from fastzk.testing.ensemble import LOOPBACK
+from fastzk.testing.ensemble import LOOPBACK, wait_for
+from fastzk.zookeeper.following import AWAY_S
 from fastzk.zookeeper.learner import Packet, PacketType
 from support.command import fastzk
 from support.learner_conversations import conversations
@@ -23,7 +26,8 @@ from support.terminal import ended, left, started
 pytestmark = pytest.mark.process
 
 EPOCH = 1 << 32
-DONE = "Enter when it is done"
+DONE, LOG = "Enter when it is done", "Where a stopped server has its log"
+SECONDS = 20.0
 RECORDED = conversations()["first join"].received
 
 
@@ -44,12 +48,32 @@ def server() -> Iterator[socket.socket]:
         yield listener
 
 
-def begun(leader: Address, home: Path) -> pexpect.spawn:
-    return started(home, "-o", "json", "take-over", str(leader), str(home / "moved"))
+@pytest.fixture
+def stopped() -> Iterator[socket.socket]:
+    """A member that does not run."""
+    with socket.socket() as port:
+        port.bind((LOOPBACK, 0))
+        yield port
 
 
-def test_it_goes_on_once_nobody_writes_and_all_servers_have_ended(server: socket.socket, tmp_path: Path) -> None:
-    with RecordedLeader([said(server)]) as leader:
+def begun(leader: Address, home: Path, *options: str) -> pexpect.spawn:
+    return started(home, "-o", "json", "take-over", str(leader), str(home / "moved"), *options)
+
+
+def quiet(leader: Address, home: Path) -> pexpect.spawn:
+    """At the question that has the servers stopped."""
+    terminal = begun(leader, home)
+    terminal.expect(DONE)
+    terminal.sendline()
+    terminal.expect("Nobody writes any more")
+    terminal.expect(DONE)
+    return terminal
+
+
+def test_it_goes_on_once_nobody_writes_and_all_servers_have_ended(
+    server: socket.socket, stopped: socket.socket, tmp_path: Path
+) -> None:
+    with RecordedLeader([said(server, stopped, stopped)]) as leader:
         terminal = begun(leader.address, tmp_path)
         terminal.expect("Keep them out")
         terminal.expect(DONE)
@@ -64,6 +88,7 @@ def test_it_goes_on_once_nobody_writes_and_all_servers_have_ended(server: socket
         terminal.expect(DONE)
         terminal.sendline()
         text = ended(terminal, 0)
+    assert "No server's log is needed" in text
     found = json.loads(next(line for line in text.splitlines() if line.startswith("{")))
     assert found == {"directory": str(tmp_path / "moved"), "zxid": EPOCH + 14, "znodes": 6, "sessions": 1}
     (command,) = re.findall(r"fastzk (import-zookeeper \S+ --no-log) NODE_OPTIONS", text)
@@ -90,17 +115,63 @@ def test_it_says_when_a_write_may_be_missing(server: socket.socket, tmp_path: Pa
         assert f'"zxid": {EPOCH + 14}' in ended(terminal, 0)
 
 
+def test_servers_that_are_stopped_in_a_quiet_moment_may_have_had_clients(stopped: socket.socket, tmp_path: Path) -> None:
+    """At the first question.  Where the log is to be is looked at beforehand, and typed as a shell would take it."""
+    (tmp_path / "data" / "version-2").mkdir(parents=True)
+    (tmp_path / "data" / "version-2" / "snapshot.0").touch()
+    with RecordedLeader([said(stopped)]) as leader:
+        terminal = begun(leader.address, tmp_path, "--log-dir", str(tmp_path / "typo"))
+        terminal.expect(f"--log-dir: {tmp_path}/typo: No such file.*{DONE}")
+        left(terminal)
+    with RecordedLeader([said(stopped)]) as leader:
+        terminal = begun(leader.address, tmp_path)
+        terminal.expect(DONE)
+        wait_for(lambda: leader.pings > 2, SECONDS, "it to hear that all is quiet")
+        leader.end()
+        terminal.sendline()
+        terminal.expect("No server answers any more")
+        terminal.expect(DONE)
+        terminal.sendline()
+        terminal.expect(LOG)
+        terminal.sendline("~/data ")
+        terminal.expect(f"{tmp_path}/data: holds snapshots, and no log: dataLogDir")
+        terminal.expect(LOG)
+        assert "To go on: move by their files" in left(terminal)
+
+
+def test_a_majority_that_outlives_the_leader_may_have_taken_writes(server: socket.socket, tmp_path: Path) -> None:
+    with RecordedLeader([said(server)]) as leader:
+        terminal = quiet(leader.address, tmp_path)
+        leader.end()
+        server.settimeout(SECONDS)
+        server.accept()[0].close()  # it is looked at
+        server.close()
+        terminal.sendline()
+        terminal.expect(LOG)
+        terminal.sendline()
+        assert "what clients have written behind zxid 0x10000000e is missing" in ended(terminal, 0)
+
+
+def test_who_was_suspended_does_not_know_how_the_servers_ended(stopped: socket.socket, tmp_path: Path) -> None:
+    with RecordedLeader([said(stopped)]) as leader:
+        terminal = quiet(leader.address, tmp_path)
+        terminal.kill(signal.SIGSTOP)
+        ends_s = time.monotonic() + AWAY_S
+        wait_for(lambda: time.monotonic() > ends_s, SECONDS, "it to be away for long")
+        leader.end()
+        terminal.kill(signal.SIGCONT)
+        terminal.sendline()
+        terminal.expect(LOG)
+        left(terminal)
+
+
 def test_each_step_can_be_left(server: socket.socket, tmp_path: Path) -> None:
     with RecordedLeader([said(server)]) as leader:
         terminal = begun(leader.address, tmp_path)
         terminal.expect(DONE)
         assert "nothing was taken over.  To go back: let them in again." in left(terminal)
     with RecordedLeader([said(server)]) as leader:
-        terminal = begun(leader.address, tmp_path)
-        terminal.expect(DONE)
-        terminal.sendline()
-        terminal.expect("Nobody writes any more")
-        terminal.expect(DONE)
+        terminal = quiet(leader.address, tmp_path)
         assert "To go back: start ZooKeeper's servers, and let the clients in." in left(terminal)
     assert not (tmp_path / "moved").exists()
 

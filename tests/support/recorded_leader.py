@@ -34,6 +34,8 @@ class RecordedLeader:
         self.address = Address(*self._listener.getsockname())
         # The zxid that each guest had.
         self.held: list[int] = []
+        self.pings = 0  # how often the end was told again
+        self._staying: socket.socket | None = None
         self._is_over = threading.Event()
         self._thread = ThreadPoolExecutor(1)
 
@@ -49,6 +51,9 @@ class RecordedLeader:
         """As one that is stopped."""
         self._is_over.set()
         self._listener.shutdown(socket.SHUT_RDWR)
+        if self._staying is not None:
+            with suppress(OSError):  # it has gone; one that is suspended would be waited for
+                self._staying.shutdown(socket.SHUT_RD)
         self._thread.shutdown()
         self._listener.close()
         self._served.result(WAIT_S)
@@ -61,6 +66,8 @@ class RecordedLeader:
                 assert struct.unpack_from("!q", sent.read(INFO_BYTES), 16) == (GUEST_NUMBER,)
                 self.held.append(ACK.unpack(sent.read(ACK.size))[1])
                 guest.sendall(each[EPOCH_BYTES:])
+                self._staying = guest
                 while number == len(self._said) and guest.recv(1 << 16) and not self._is_over.wait(TICK_S):
                     with suppress(OSError):
                         guest.sendall(each[-PING_BYTES:])
+                    self.pings += 1

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import sys
 import time
@@ -13,7 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from fastzk.addresses import TLS_SCHEMES, parse_hosts
-from fastzk.cli.connection import Connection, pass_connection
+from fastzk.cli.connection import Connection, NoServer, pass_connection
 from fastzk.cli.places import Place
 
 if TYPE_CHECKING:
@@ -56,29 +55,24 @@ def compare(connection: Connection, members: str, once: bool) -> int:
 COMMANDS: Sequence[click.Command] = [compare]
 
 
-def following(connection: Connection, members: str) -> Follower:
+def following(connection: Connection, members: str, *, awaits_end: bool = False) -> Follower:
     """Raises AddressError, ConfigurationError, OSError."""
     from fastzk.zookeeper.following import QUORUM_PORT, Follower
 
-    return Follower(parse_hosts(members, QUORUM_PORT, TLS_SCHEMES)[0], Place(members, tls=connection.tls).tls_client())
+    tls = Place(members, tls=connection.tls).tls_client()
+    return Follower(parse_hosts(members, QUORUM_PORT, TLS_SCHEMES)[0], tls, awaits_end=awaits_end)
 
 
 def find_leader(follower: Follower, members: str, seconds: float) -> None:
-    """Raises NoLeader when there is none for so long, as where the wrong port was named."""
+    """Raises NoServer when there is none for so long, as where the wrong port was named."""
     ends_s = time.monotonic() + seconds
     while follower.leader is None and not follower.differs_at:
         if time.monotonic() > ends_s:
-            raise NoLeader(
+            raise NoServer(
                 f"none of {members} leads an ensemble of ZooKeeper: {_faults(follower)}; name all members by their quorum ports, "
                 "the first port of each server.N=HOST:PORT:PORT in zoo.cfg"
             )
         follower.wait(POLL_S)
-
-
-class NoLeader(click.ClickException):
-    """No server of those that were named leads."""
-
-    exit_code = os.EX_UNAVAILABLE
 
 
 class Teller:

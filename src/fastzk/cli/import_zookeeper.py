@@ -64,6 +64,8 @@ def import_zookeeper(
         if not found_ensemble(path, config.node_id, found, members, time.time()):
             raise click.ClickException(f"{path}: {ANOTHER_WAS_FINISHED}")
     connection.say(facts, f"{path}: node {config.node_id} begins with {_told(found)}")
+    if len(config.peers) > 1:
+        click.echo("fastzk: each other node imports a copy of these same files, and not those of its own server", err=True)
 
 
 COMMANDS = [import_zookeeper]

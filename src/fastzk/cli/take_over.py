@@ -5,7 +5,7 @@
     nobody                clients are kept out, and the last writes come          let them in again
     nobody                all servers are stopped; it is looked whether they are  start them, and let the clients in
     nobody                the tree is written, and the nodes' data made of it     the same
-    fastzk's clients      the nodes are started, and clients let in               from the first write on: export-zookeeper
+    fastzk's clients      the nodes are started, and clients let in               from the first client on: export-zookeeper
 
 Nothing in ZooKeeper's protocol keeps its own leader from taking writes, so people do, and this looks whether they have.
 
@@ -18,17 +18,13 @@ Rule: ZooKeeper is not changed.  Rule: what can fail is looked at before clients
 from __future__ import annotations
 
 import os
-import re
-import socket
 import tempfile
 import time
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import click
 
-from fastzk.addresses import Address
 from fastzk.cli.compare import POLL_S, Teller, find_leader, following, state_of
 from fastzk.cli.connection import Connection, pass_connection
 
@@ -37,9 +33,6 @@ if TYPE_CHECKING:
 
 QUIET_COUNT_MIN = 2
 PATIENCE_S = 3.0  # before it is said what is waited for
-LOOK_S_MAX = 1.0
-# server.N=HOST:PORT:PORT..., of which the second port is open while the server runs.
-_MEMBER = re.compile(r"^server\.(\d+)=(\S+?):\d+:(\d+)(?=[:;\s]|$)", re.MULTILINE)
 
 
 @click.command("take-over")
@@ -53,29 +46,32 @@ def take_over(connection: Connection, members: str, target: str, log_dir: str | 
     MEMBERS are HOST:PORT,... of its quorum ports, 2888 as a rule; TARGET is a new directory, for what the nodes begin with.  Each
     step waits for you and says how to go back.  Ctrl-C ends it anywhere."""
     _check_target(target)
+    if log_dir is not None:
+        _look_for_log(log_dir)
     guide = Guide()
     try:
-        with following(connection, members) as follower:
+        with following(connection, members, awaits_end=True) as follower:
             _get_level(connection, follower, members)
             guide.ask(
                 "Clients write to ZooKeeper.  Keep them out: close the clients' port of all its servers.", "let them in again"
             )
             begun_s = time.monotonic()
-            _wait_quiet(follower)
+            is_quiet = _wait_quiet(follower)
             guide.ask(
                 f"Nobody writes any more; the last write is {follower.zxid:#x}.  Stop all servers of ZooKeeper, for good.\n"
-                "Do it soon: until then sessions end there, since their clients are not heard.",
+                "Do it soon: until then sessions end there, since their clients are not heard."
+                if is_quiet
+                else "No server answers any more.  See that all are stopped, for good.",
                 "start ZooKeeper's servers, and let the clients in",
             )
             _wait_stopped(guide, follower)
-        is_complete = _complete(follower, log_dir)
+        guide.way_on = "  To go on: move by their files, with `fastzk import-zookeeper`."
+        _complete(follower, log_dir, is_sure=is_quiet and follower.was_quiet)
         target = _write(connection, follower.tree, target)
     except BaseException:
         if guide.way_back:
-            click.echo(f"\nfastzk: nothing was taken over.  To go back: {guide.way_back}.", err=True)
+            click.echo(f"\nfastzk: nothing was taken over.  To go back: {guide.way_back}.{guide.way_on}", err=True)
         raise
-    if not is_complete:
-        click.echo("No server's log was read: what a client wrote right before they ended would be missing.", err=True)
     click.echo(
         f"""
 Still nobody writes, for {time.monotonic() - begun_s:.0f} s.  Copy {target} to the machine of each node, and there
@@ -83,7 +79,7 @@ Still nobody writes, for {time.monotonic() - begun_s:.0f} s.  Copy {target} to t
     fastzk import-zookeeper {target} --no-log NODE_OPTIONS
 
 Start the nodes, and let the clients in there.  To go back before that: {guide.way_back}.
-Once a client has written to fastzk, the way back is `fastzk export-zookeeper`.""",
+Once a client has come to fastzk, if only to read, the way back is `fastzk export-zookeeper`.""",
         err=True,
     )
 
@@ -96,6 +92,7 @@ class Guide:
 
     def __init__(self) -> None:
         self.way_back = ""  # nothing was done
+        self.way_on = ""  # without this command
 
     def ask(self, what: str, way_back: str) -> None:
         """Raises click.Abort."""
@@ -136,8 +133,8 @@ def _check(follower: Follower) -> None:
         raise click.ClickException(f"{state_of(follower)}: fastzk must not take over; `fastzk compare` shows what differs")
 
 
-def _wait_quiet(follower: Follower) -> None:
-    """Until the leader has said twice in a row that it has nothing but what is in the tree; or there is no server any more."""
+def _wait_quiet(follower: Follower) -> bool:
+    """Until the leader has said twice in a row that it has nothing but what is in the tree; False: there is no server any more."""
     before, told_s = follower.quiet_count, time.monotonic()
     while follower.quiet_count - before < QUIET_COUNT_MIN:
         _check(follower)
@@ -146,8 +143,9 @@ def _wait_quiet(follower: Follower) -> None:
         if time.monotonic() - told_s > PATIENCE_S:
             told_s = time.monotonic()
             if follower.leader is None and not any(_look(follower).values()):
-                return
+                return False
             click.echo(f"somebody still writes, or sessions end: {state_of(follower)}", err=True)
+    return True
 
 
 def _wait_stopped(guide: Guide, follower: Follower) -> None:
@@ -165,52 +163,63 @@ def _wait_stopped(guide: Guide, follower: Follower) -> None:
 
 def _look(follower: Follower) -> dict[str, bool | None]:
     """Whether each server runs; None where that cannot be told."""
-    members = _MEMBER.findall(follower.members)
-    addresses = [Address(host.strip("[]"), int(port)) for _, host, port in members]
-    with ThreadPoolExecutor(len(members) or 1) as pool:
-        found = dict(zip([f"server {number}" for number, _, _ in members], pool.map(_is_running, addresses), strict=True))
+    from fastzk.zookeeper.running_servers import look
+
+    found = {f"server {server.number}": server.is_running for server in look(follower.members)}
     if follower.leader is not None:
         found[f"the leader, {follower.leader}"] = True
     return found or {"all servers": None}
 
 
-def _is_running(address: Address) -> bool | None:
+def _look_for_log(log_dir: str) -> None:
+    """Says so if there is none; it may be copied there once the servers are stopped."""
+    from fastzk.zookeeper.log_tail import find_logs
+
     try:
-        with socket.create_connection(address, LOOK_S_MAX):
-            return True
-    except ConnectionRefusedError:
-        return False
-    except OSError:
-        return None
+        find_logs(log_dir)
+    except (ValueError, OSError) as error:
+        click.echo(f"fastzk: --log-dir: {_plainly(error)}.  It is read once the servers have ended", err=True)
 
 
-def _complete(follower: Follower, log_dir: str | None) -> bool:
-    """Adds what is in a stopped server's log alone; False if there is none to read.  Raises click.Abort, ReplayError."""
+def _complete(follower: Follower, log_dir: str | None, is_sure: bool) -> None:
+    """Adds what is in a stopped server's log alone.  is_sure: there is no sign of any such.  Raises click.Abort, ReplayError."""
     from fastzk.zookeeper.log_tail import read_tail
 
-    if log_dir is None and follower.was_quiet:
-        return False
+    if log_dir is None and is_sure:
+        click.echo("\nNo server's log is needed, since clients were kept out.", err=True)
+        return
+    replay, tail = follower.tree.replay, list[bytes]()
     if log_dir is None:
         click.echo(
-            "\nThe servers ended right after a write.  Others may have been acknowledged, and be in their logs alone.", err=True
+            "\nThe servers ended right after a write, or were not heard to their end.  Unless clients were kept out, writes\n"
+            "may have been acknowledged that are in logs alone: `fastzk import-zookeeper --check` tells which server is ahead.",
+            err=True,
         )
-    replay, tail = follower.tree.replay, list[bytes]()
-    while log_dir := log_dir or click.prompt(
-        "Where a stopped server has its log (Enter goes on without)", default="", show_default=False, err=True
-    ):
+    while log_dir := log_dir or _ask_path("Where a stopped server has its log (Enter goes on without)", default=""):
         try:
             tail = read_tail(log_dir, replay.zxid)
             break
         except (ValueError, OSError) as error:
-            click.echo(f"fastzk: {error}; name that of another server", err=True)
+            click.echo(f"fastzk: {_plainly(error)}; name another place, or that of another server", err=True)
             log_dir = None
+    if not log_dir:
+        click.echo(f"No server's log was read: what clients have written behind zxid {replay.zxid:#x} is missing.", err=True)
     for payload in tail:
         replay.apply(payload)
     if tail:
         click.echo(f"{log_dir}: {len(tail)} writes more", err=True)
     if tail and replay.record_digest not in (None, replay.digest):
         raise click.ClickException(f"{log_dir}: the tree at zxid {replay.zxid:#x} is not the one that this server had")
-    return bool(log_dir)
+
+
+def _ask_path(question: str, default: str | None = None) -> str:
+    """As a shell would take it: completion and pasting leave a blank at its end.  Raises click.Abort."""
+    typed: str = click.prompt(question, default=default, show_default=False, err=True)
+    return typed if os.path.lexists(typed) else os.path.expanduser(typed.strip())
+
+
+def _plainly(error: Exception) -> str:
+    return f"{error.filename}: {error.strerror}" if isinstance(error, OSError) and error.filename else str(error)
 
 
 def _write(connection: Connection, tree: HeldTree, target: str) -> str:
@@ -226,7 +235,7 @@ def _write(connection: Connection, tree: HeldTree, target: str) -> str:
             break
         except (ValueError, OSError) as error:
             click.echo(f"fastzk: {error}", err=True)
-            target = click.prompt("Another new directory", err=True)
+            target = _ask_path("Another new directory")
     found = {"directory": target, "zxid": tree.replay.zxid, "znodes": writer.contents.znodes, "sessions": writer.contents.sessions}
     connection.say(found, "{directory}: {znodes} znodes and {sessions} sessions, as of zxid {zxid:#x}".format_map(found))
     return target

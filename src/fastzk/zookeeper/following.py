@@ -24,6 +24,7 @@ from fastzk.addresses import Address
 from fastzk.zookeeper._replay import Replay, ReplayError
 from fastzk.zookeeper.learner import COUNTER_MASK, Cut, Event, Heard, Learner, Level, Piece, ProtocolError, Record, Tree, time_ms_of
 from fastzk.zookeeper.reading import new_arena
+from fastzk.zookeeper.running_servers import has_majority
 
 if TYPE_CHECKING:
     from fastzk.client.tls import Tls
@@ -39,6 +40,10 @@ PAUSE_S_MIN, PAUSE_S_MAX = 1.0, 10.0
 # What had to be waited for so long was not in any queue.
 NEWS_S_MIN = 0.01
 POLL_S = 0.5
+# Who has not listened for so long, as after Ctrl-Z, hears what is old.
+AWAY_S = 2.0
+# Servers that run so long after their leader has ended may have elected another one, and have clients again.
+OUTLIVED_S = 1.0
 RECEIVE_BYTES = 1 << 20
 
 
@@ -58,8 +63,9 @@ class HeldTree(NamedTuple):
 class Follower:
     """Follows one ensemble, for as long as one likes."""
 
-    def __init__(self, members: Sequence[Address], tls: Tls | None = None) -> None:
-        """members: their quorum ports.  tls: for ensembles with sslQuorum."""
+    def __init__(self, members: Sequence[Address], tls: Tls | None = None, *, awaits_end: bool = False) -> None:
+        """members: their quorum ports.  tls: for ensembles with sslQuorum.  awaits_end: `was_quiet` is of use."""
+        self._awaits_end = awaits_end
         self._addresses = members
         self._tls = tls
         self.tree = HeldTree.new()
@@ -76,7 +82,7 @@ class Follower:
         self._least_late_ms = math.inf  # clocks differ, and the network takes its time
         # So many times in a row the leader had just said that all it has is in the tree, and nothing has come in between.
         self.quiet_count = 0
-        # Whether that was so when the last leader that was followed left us.
+        # Whether that was so when the last leader that was followed left us, and no majority was seen to go on without it.
         self.was_quiet = False
         # Writes whose digest was compared; the first after which it was another one, 0 = none.
         self.compared_count = 0
@@ -143,9 +149,12 @@ class Follower:
             self.faults[address] = plainly if self._tls is None else self._tls.explain(error)
         except MemoryError as error:
             raise ReplayError(str(error) or "there is no memory left") from error
-        if self.leader is not None:
-            self.was_quiet = self.quiet_count > 0
+        if self.leader is None:
+            return
+        self.was_quiet = self.quiet_count > 0
         self.leader, self.quiet_count = None, 0
+        if self._awaits_end and self.was_quiet and not self._is_ended.wait(OUTLIVED_S) and has_majority(self.members):
+            self.was_quiet = False
 
     def _talk(self, link: socket.socket, address: Address) -> None:
         """Raises OSError, ProtocolError."""
@@ -154,7 +163,7 @@ class Follower:
         self.leader_zxid = 0
         learner = Learner(self.zxid)
         link.settimeout(POLL_S)
-        heard_s = time.monotonic()
+        heard_s = awake_s = time.monotonic()
         while not self._is_ended.is_set():
             if sent := learner.take_sent():
                 link.sendall(sent)
@@ -163,15 +172,20 @@ class Follower:
                 data = link.recv(RECEIVE_BYTES)
             except TimeoutError:
                 if time.monotonic() - heard_s > SILENT_S_MAX:
+                    self.quiet_count = 0  # it may go on where we cannot hear it
                     raise ProtocolError(f"says nothing for {SILENT_S_MAX:g} s") from None
                 continue
+            finally:
+                was_away, awake_s = time.monotonic() - awake_s > AWAY_S, time.monotonic()
+                if was_away:
+                    self.quiet_count = 0
             if not data:
                 raise ProtocolError("has closed the connection")
             heard_s = time.monotonic()
             learner.receive(data)
             while not self._is_ended.is_set() and (event := learner.next_event()) is not None:
                 self.leader = address
-                self._on_event(event, learner, is_news=heard_s - asked_s > NEWS_S_MIN)
+                self._on_event(event, learner, is_news=heard_s - asked_s > NEWS_S_MIN and not was_away)
 
     def _on_event(self, event: Event, learner: Learner, is_news: bool) -> None:
         """is_news: it was waited for, so nothing is on its way behind which it has stood.  Raises ProtocolError."""

@@ -6,17 +6,25 @@ would have gone on with that."""
 
 from __future__ import annotations
 
-from fastzk.zookeeper.files import FileDamaged, find_files
+from fastzk.zookeeper.files import FileDamaged, Files, find_files
 from fastzk.zookeeper.learner import is_next, zxid_of
 from fastzk.zookeeper.log_reader import records
+
+
+def find_logs(log_dir: str) -> Files:
+    """Raises as find_files() does, also when there are snapshots alone."""
+    files = find_files(log_dir)
+    if not files.logs:
+        raise FileNotFoundError(f"{log_dir}: holds snapshots, and no log: dataLogDir in zoo.cfg says where that is")
+    return files
 
 
 def read_tail(log_dir: str, zxid: int) -> list[bytes]:
     """The records behind this one, which is the last of the tree.
 
-    Raises FileDamaged for a log that does not go as far, or does not go on from there; what find_files() does; OSError."""
+    Raises FileDamaged for a log that does not go as far, or does not go on from there; what find_logs() does; OSError."""
     found: list[bytes] = []
-    files = find_files(log_dir)
+    files = find_logs(log_dir)
     path, at, last = log_dir, 0, 0
     for _, path in files.logs_from(zxid):
         for at, payload in records(path, is_last=path == files.logs[-1][1]):

@@ -93,7 +93,10 @@ def _left_by_zookeeper(data_dir: Path, path: str, if_new: Fate) -> Iterator[Rema
     """Where ZooKeeper has written what fastzk has not, clients would miss it.  if_new: what becomes of a node without data."""
     left = data_dir.parent / "version-2"
     newest = _newest(left.glob("snapshot.*"), left.glob("log.*"))
-    takes_over = f"`fastzk import-zookeeper {left.parent} {path}` takes it over, once all of ZooKeeper's servers have ended"
+    takes_over = (
+        f"`fastzk import-zookeeper {left.parent} {path}` takes it over, once all of ZooKeeper's servers have ended (in an ensemble "
+        "each node imports a copy of the same server's files, of the one that --check shows ahead)"
+    )
     if newest and not data_dir.exists():
         text = f"{left}: holds ZooKeeper's data, and there is none of fastzk's yet: clients would find an empty tree"
         yield Remark(if_new, f"{text}. {takes_over}; --data-dir DIR begins with an empty one")
