@@ -2,6 +2,7 @@
 
 Method: the installed program between two real nodes, of which one is killed and started again meanwhile."""
 
+import shutil
 import signal
 import subprocess
 import threading
@@ -196,6 +197,27 @@ def test_a_copy_is_kept_level(
         wait_for(is_level, WAIT_S, "the copy to have what came while nobody watched")
         mirroring.send_signal(signal.SIGINT)
         assert mirroring.wait(WAIT_S) == 0
+
+
+def test_a_target_that_has_lost_all_is_filled_again_and_a_source_that_is_away_is_told_of(disk: Path, tmp_path: Path) -> None:
+    with Ensemble(1, disk) as here, Ensemble(1, disk) as there, Client(here.native_hosts) as source:
+        for number in range(20):
+            source.create(f"/app/{number}", makepath=True)
+        words = ["--timeout", "4", "-s", here.native_hosts, "mirror", "--to", there.native_hosts, "/app", "/copy"]
+        with started([PROGRAM, *words], tmp_path) as mirroring:
+            assert mirroring.stderr is not None
+            assert mirroring.stderr.readline() == "fastzk: the copy is level\n"
+            there.node(1).kill9()
+            shutil.rmtree(there.node(1).data_dir)
+            there.restart(there.node(1))
+            assert "looking at everything again" in mirroring.stderr.readline()
+            assert mirroring.stderr.readline() == "fastzk: the copy is level\n"
+            with Client(there.native_hosts) as target:
+                assert tree_of(target, "/copy") == tree_of(source, "/app")
+            here.node(1).kill9()
+            assert "looking at everything again" in mirroring.stderr.readline()
+            mirroring.send_signal(signal.SIGINT)
+            assert "the copy is not known to be level" in mirroring.stderr.read()
 
 
 def test_a_wrong_port_of_the_target_is_told_as_the_target_s(nodes: tuple[Ensemble, Ensemble], tmp_path: Path) -> None:

@@ -81,6 +81,7 @@ class Mirror:
         self.is_level, self._sync = False, None
         if self._source.exists(self._top) is None:
             raise self._gone()
+        self._target.sync("/")  # its session may be new, and at a server that lags
         seen: set[str] = set()
         changes = copy(self._target, self._copy, self._read(seen), is_mirror=True)
         if self._is_deleting:
@@ -115,11 +116,14 @@ class Mirror:
     def wait_connected(self) -> None:
         """Until both sides have a server, or for some seconds."""
         wait_connected(self._source)
+        if self._target is not self._source and not self._target.connected:
+            self._target.stop()  # servers that have begun anew, or with a backup, let in nobody who has seen more
         wait_connected(self._target)
 
     def watch(self) -> None:
         """Has changes told from now on; servers before ZooKeeper 3.6 do not know how, and are looked at again and again."""
         self._source.add_listener(self._on_state)
+        self._target.add_listener(self._on_state)
         if not self._is_polling:
             try:
                 self._source.add_watch(self._top, self._on_event, recursive=True)
@@ -129,6 +133,7 @@ class Mirror:
     def unwatch(self) -> None:
         """Ends that, without waiting for a server that may be away."""
         self._source.remove_listener(self._on_state)
+        self._target.remove_listener(self._on_state)
         self._source.remove_watch_async(self._top, self._on_event)
 
     def follow(self) -> Changes | None:
@@ -144,6 +149,7 @@ class Mirror:
         while not self._news.empty():
             changed.add(self._news.get())
         if _GAP in changed:
+            self.is_level = False
             return None
         if self._top in changed and self._source.exists(self._top) is None:
             raise self._gone()
@@ -197,8 +203,8 @@ class Mirror:
             self._news.put(_SYNCED)
 
     def _on_state(self, state: ClientState) -> None:
-        if state is ClientState.CONNECTED:
-            self._news.put(_GAP)  # ZooKeeper does not tell a persistent watch what it has missed
+        """Of either side.  ZooKeeper does not tell a persistent watch what it has missed, and a target may come back with less."""
+        self._news.put(_GAP)
 
 
 @click.command()
@@ -228,7 +234,8 @@ def mirror(connection: Connection, source: str, target: str, to: str | None, onc
         try:
             _run(connection, work)
         except KeyboardInterrupt:
-            pass
+            if not work.is_level:
+                click.echo("fastzk: the copy is not known to be level", err=True)
         finally:
             if connection.is_shell:
                 work.unwatch()
@@ -262,7 +269,7 @@ def _run(connection: Connection, work: Mirror) -> None:
                 changes = work.follow()
         except _AGAIN as error:
             click.echo(f"fastzk: {type(error).__name__} {error}; looking at everything again", err=True)
-            is_level = False
+            is_level = work.is_level = False
             work.wait_connected()
 
 
