@@ -16,7 +16,7 @@ import pytest
 
 from fastzk.addresses import Address
 from fastzk.testing.ensemble import LOOPBACK, wait_for
-from fastzk.zookeeper.following import AWAY_S
+from fastzk.zookeeper.following import UNHEARD_S
 from fastzk.zookeeper.learner import Packet, PacketType
 from support.command import fastzk
 from support.learner_conversations import conversations
@@ -88,7 +88,7 @@ def test_it_goes_on_once_nobody_writes_and_all_servers_have_ended(
         terminal.expect(DONE)
         terminal.sendline()
         text = ended(terminal, 0)
-    assert "No server's log is needed" in text
+    assert "that is right if clients were kept out" in text
     found = json.loads(next(line for line in text.splitlines() if line.startswith("{")))
     assert found == {"directory": str(tmp_path / "moved"), "zxid": EPOCH + 14, "znodes": 6, "sessions": 1}
     (command,) = re.findall(r"fastzk (import-zookeeper \S+ --no-log) NODE_OPTIONS", text)
@@ -149,19 +149,29 @@ def test_a_majority_that_outlives_the_leader_may_have_taken_writes(server: socke
         terminal.sendline()
         terminal.expect(LOG)
         terminal.sendline()
-        assert "what clients have written behind zxid 0x10000000e is missing" in ended(terminal, 0)
+        assert "clients have written behind zxid 0x10000000e is missing" in ended(terminal, 0)
 
 
 def test_who_was_suspended_does_not_know_how_the_servers_ended(stopped: socket.socket, tmp_path: Path) -> None:
     with RecordedLeader([said(stopped)]) as leader:
         terminal = quiet(leader.address, tmp_path)
         terminal.kill(signal.SIGSTOP)
-        ends_s = time.monotonic() + AWAY_S
-        wait_for(lambda: time.monotonic() > ends_s, SECONDS, "it to be away for long")
         leader.end()
         terminal.kill(signal.SIGCONT)
         terminal.sendline()
-        terminal.expect(LOG)
+        terminal.expect(f"This command was suspended.*{LOG}")
+        left(terminal)
+
+
+def test_a_leader_that_fell_silent_may_have_been_replaced(stopped: socket.socket, tmp_path: Path) -> None:
+    with RecordedLeader([said(stopped)]) as leader:
+        terminal = quiet(leader.address, tmp_path)
+        leader.again = b""
+        ends_s = time.monotonic() + UNHEARD_S + 0.2
+        wait_for(lambda: time.monotonic() > ends_s, SECONDS, "it to be silent for long")
+        leader.end()
+        terminal.sendline()
+        terminal.expect(f"were not heard to their end.*{LOG}")
         left(terminal)
 
 

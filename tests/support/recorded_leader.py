@@ -34,7 +34,9 @@ class RecordedLeader:
         self.address = Address(*self._listener.getsockname())
         # The zxid that each guest had.
         self.held: list[int] = []
-        self.pings = 0  # how often the end was told again
+        # What the last guest is told again and again, and how often that was.
+        self.again = said[-1][-PING_BYTES:]
+        self.pings = 0
         self._staying: socket.socket | None = None
         self._is_over = threading.Event()
         self._thread = ThreadPoolExecutor(1)
@@ -69,5 +71,5 @@ class RecordedLeader:
                 self._staying = guest
                 while number == len(self._said) and guest.recv(1 << 16) and not self._is_over.wait(TICK_S):
                     with suppress(OSError):
-                        guest.sendall(each[-PING_BYTES:])
+                        guest.sendall(self.again)
                     self.pings += 1

@@ -46,6 +46,8 @@ def take_over(terminal: pexpect.spawn, zookeeper: ZooKeeperEnsemble, door: Door)
     for number in zookeeper.running:
         zookeeper.kill(number)
     terminal.sendline()
+    if terminal.expect(["if clients were kept out", "Enter goes on without"]):  # the session of one of them has ended meanwhile
+        terminal.sendline()
     found: dict[str, object] = json.loads(next(line for line in ended(terminal, 0).splitlines() if line.startswith('{"directory"')))
     return found
 

@@ -7,6 +7,7 @@ at a terminal, whose instructions are followed as they come."""
 import contextlib
 import itertools
 import json
+import signal
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
@@ -158,9 +159,40 @@ def test_writes_that_are_in_the_servers_logs_alone_are_not_lost(zookeeper: ZooKe
             return said["epoch"], said["zxid"]
 
         terminal.sendline(str(zookeeper.data(max(zookeeper.numbers, key=reach))))
+        if terminal.expect(["writes more", "adds nothing"]):
+            terminal.sendline()
         ended(terminal, 0)
         with Successors(tmp_path / "moved", disk) as nodes, kazoo_client(nodes.zk_hosts, SESSION_S) as client:
             assert set(acknowledged) <= {f"/load/{name}" for name in client.get_children("/load")}
+
+
+def test_a_client_that_was_not_kept_out_has_it_ask_until_a_log_has_more(
+    zookeeper: ZooKeeperEnsemble, disk: Path, tmp_path: Path
+) -> None:
+    """One write that it hears of, when all was quiet; and one in a later epoch, while it is suspended."""
+    with kazoo_client(zookeeper.hosts, SESSION_S) as client:
+        terminal = begun(zookeeper, tmp_path)
+        terminal.sendline()
+        terminal.expect("Nobody writes any more")
+        terminal.expect(DONE)
+        client.create("/heard")
+        fastzk(tmp_path, "compare", "--once", zookeeper.members)  # by then the other guest has it, too
+        terminal.kill(signal.SIGSTOP)
+        former = zookeeper.leader()
+        zookeeper.kill(former)
+        ahead = zookeeper.leader()
+        client.retry(client.ensure_path, "/unheard")
+        for number in zookeeper.running:
+            zookeeper.kill(number)
+    terminal.kill(signal.SIGCONT)
+    terminal.sendline()
+    terminal.expect("was suspended.*Writes came after all.*Where a stopped server has its log")
+    terminal.sendline(str(zookeeper.data(former)))
+    terminal.expect("adds nothing.*Where a stopped server has its log")
+    terminal.sendline(str(zookeeper.data(ahead)))
+    assert "writes more" in ended(terminal, 0)
+    with Successors(tmp_path / "moved", disk) as nodes, kazoo_client(nodes.zk_hosts, SESSION_S) as client:
+        assert {"heard", "unheard"} <= set(client.get_children("/"))
 
 
 def test_the_tree_stays_the_ensemble_s_through_load_and_changes_of_leader(zookeeper: ZooKeeperEnsemble) -> None:

@@ -18,9 +18,11 @@ Rule: ZooKeeper is not changed.  Rule: what can fail is looked at before clients
 from __future__ import annotations
 
 import os
+import signal
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 import click
@@ -50,15 +52,17 @@ def take_over(connection: Connection, members: str, target: str, log_dir: str | 
         _look_for_log(log_dir)
     guide = Guide()
     try:
-        with following(connection, members, awaits_end=True) as follower:
+        with following(connection, members, awaits_end=True) as follower, _noting_suspensions() as suspensions:
             _get_level(connection, follower, members)
+            suspensions.clear()
             guide.ask(
                 "Clients write to ZooKeeper.  Keep them out: close the clients' port of all its servers.", "let them in again"
             )
             begun_s = time.monotonic()
             is_quiet = _wait_quiet(follower)
+            quiet_zxid = follower.zxid
             guide.ask(
-                f"Nobody writes any more; the last write is {follower.zxid:#x}.  Stop all servers of ZooKeeper, for good.\n"
+                f"Nobody writes any more; the last write is {quiet_zxid:#x}.  Stop all servers of ZooKeeper, for good.\n"
                 "Do it soon: until then sessions end there, since their clients are not heard."
                 if is_quiet
                 else "No server answers any more.  See that all are stopped, for good.",
@@ -66,7 +70,12 @@ def take_over(connection: Connection, members: str, target: str, log_dir: str | 
             )
             _wait_stopped(guide, follower)
         guide.way_on = "  To go on: move by their files, with `fastzk import-zookeeper`."
-        _complete(follower, log_dir, is_sure=is_quiet and follower.was_quiet)
+        doubts = {
+            "This command was suspended, and has not heard the servers all the time.": bool(suspensions),
+            f"Writes came after all, up to {follower.zxid:#x}: of clients, or sessions have ended.": follower.zxid != quiet_zxid,
+            "The servers ended right after a write, or were not heard to their end.": not (is_quiet and follower.was_quiet),
+        }
+        _complete(follower, log_dir, [text for text, is_so in doubts.items() if is_so])
         target = _write(connection, follower.tree, target)
     except BaseException:
         if guide.way_back:
@@ -99,6 +108,17 @@ class Guide:
         self.way_back = way_back  # from here on: it may have been begun
         click.echo(f"\n{what}\nTo go back: {way_back}.", err=True)
         click.prompt("Enter when it is done", default="", show_default=False, err=True)
+
+
+@contextmanager
+def _noting_suspensions() -> Iterator[list[int]]:
+    """Gives a list that grows whenever this process goes on after Ctrl-Z."""
+    signals: list[int] = []
+    before = signal.signal(signal.SIGCONT, lambda number, _: signals.append(number))
+    try:
+        yield signals
+    finally:
+        signal.signal(signal.SIGCONT, before)
 
 
 def _check_target(target: str) -> None:
@@ -135,7 +155,7 @@ def _check(follower: Follower) -> None:
 
 def _wait_quiet(follower: Follower) -> bool:
     """Until the leader has said twice in a row that it has nothing but what is in the tree; False: there is no server any more."""
-    before, told_s = follower.quiet_count, time.monotonic()
+    before, told_s, zxid = follower.quiet_count, time.monotonic(), follower.zxid
     while follower.quiet_count - before < QUIET_COUNT_MIN:
         _check(follower)
         follower.wait(POLL_S)
@@ -144,7 +164,9 @@ def _wait_quiet(follower: Follower) -> bool:
             told_s = time.monotonic()
             if follower.leader is None and not any(_look(follower).values()):
                 return False
-            click.echo(f"somebody still writes, or sessions end: {state_of(follower)}", err=True)
+            is_written = follower.zxid != zxid or follower.behind_count > 0
+            what = "somebody still writes, or sessions end" if is_written else "no leader has said yet that nobody writes"
+            click.echo(f"{what}: {state_of(follower)}", err=True)
     return True
 
 
@@ -181,35 +203,44 @@ def _look_for_log(log_dir: str) -> None:
         click.echo(f"fastzk: --log-dir: {_plainly(error)}.  It is read once the servers have ended", err=True)
 
 
-def _complete(follower: Follower, log_dir: str | None, is_sure: bool) -> None:
-    """Adds what is in a stopped server's log alone.  is_sure: there is no sign of any such.  Raises click.Abort, ReplayError."""
-    from fastzk.zookeeper.log_tail import read_tail
-
-    if log_dir is None and is_sure:
-        click.echo("\nNo server's log is needed, since clients were kept out.", err=True)
+def _complete(follower: Follower, log_dir: str | None, doubts: Sequence[str]) -> None:
+    """Adds what is in a stopped server's log alone.  doubts: why there may be some.  Raises click.Abort, ReplayError."""
+    if log_dir is None and not doubts:
+        click.echo("\nNo server's log was read: that is right if clients were kept out.", err=True)
         return
-    replay, tail = follower.tree.replay, list[bytes]()
     if log_dir is None:
-        click.echo(
-            "\nThe servers ended right after a write, or were not heard to their end.  Unless clients were kept out, writes\n"
-            "may have been acknowledged that are in logs alone: `fastzk import-zookeeper --check` tells which server is ahead.",
-            err=True,
-        )
-    while log_dir := log_dir or _ask_path("Where a stopped server has its log (Enter goes on without)", default=""):
-        try:
-            tail = read_tail(log_dir, replay.zxid)
-            break
-        except (ValueError, OSError) as error:
-            click.echo(f"fastzk: {_plainly(error)}; name another place, or that of another server", err=True)
-            log_dir = None
-    if not log_dir:
-        click.echo(f"No server's log was read: what clients have written behind zxid {replay.zxid:#x} is missing.", err=True)
+        ahead = "`fastzk import-zookeeper --check` tells which server is ahead"
+        click.echo("\n".join(["", *doubts, f"Unless clients were kept out, writes may be in logs alone: {ahead}."]), err=True)
+    replay = follower.tree.replay
+    log_dir, tail = _find_tail(log_dir, replay.zxid)
     for payload in tail:
         replay.apply(payload)
-    if tail:
-        click.echo(f"{log_dir}: {len(tail)} writes more", err=True)
-    if tail and replay.record_digest not in (None, replay.digest):
+    if not log_dir:
+        click.echo(f"Whatever clients have written behind zxid {replay.zxid:#x} is missing.", err=True)
+    elif tail and replay.record_digest not in (None, replay.digest):
         raise click.ClickException(f"{log_dir}: the tree at zxid {replay.zxid:#x} is not the one that this server had")
+    elif tail:
+        click.echo(f"{log_dir}: {len(tail)} writes more, up to zxid {replay.zxid:#x}; no other server must be further", err=True)
+
+
+def _find_tail(named: str | None, zxid: int) -> tuple[str, list[bytes]]:
+    """A log, and its records behind that one; it asks until there are some, or nothing is typed.  Raises click.Abort.
+
+    named: beforehand.  That is the answer if it can be read."""
+    from fastzk.zookeeper.log_tail import read_tail
+
+    while log_dir := named or _ask_path("Where a stopped server has its log (Enter goes on without)", default=""):
+        try:
+            tail = read_tail(log_dir, zxid)
+        except (ValueError, OSError) as error:
+            click.echo(f"fastzk: {_plainly(error)}; name another place, or that of another server", err=True)
+        else:
+            if not tail:
+                click.echo(f"{log_dir}: ends with zxid {zxid:#x}, and adds nothing; another server may be further", err=True)
+            if tail or named:
+                return log_dir, tail
+        named = None
+    return "", []
 
 
 def _ask_path(question: str, default: str | None = None) -> str:

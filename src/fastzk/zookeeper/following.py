@@ -40,8 +40,8 @@ PAUSE_S_MIN, PAUSE_S_MAX = 1.0, 10.0
 # What had to be waited for so long was not in any queue.
 NEWS_S_MIN = 0.01
 POLL_S = 0.5
-# Who has not listened for so long, as after Ctrl-Z, hears what is old.
-AWAY_S = 2.0
+# A leader that says nothing for so long, and for twice its usual time, may go on unheard, or be replaced.
+UNHEARD_S = 2.0
 # Servers that run so long after their leader has ended may have elected another one, and have clients again.
 OUTLIVED_S = 1.0
 RECEIVE_BYTES = 1 << 20
@@ -84,6 +84,8 @@ class Follower:
         self.quiet_count = 0
         # Whether that was so when the last leader that was followed left us, and no majority was seen to go on without it.
         self.was_quiet = False
+        self._heard_s = 0.0
+        self._between_s = 0.0  # the last two things that a leader has said
         # Writes whose digest was compared; the first after which it was another one, 0 = none.
         self.compared_count = 0
         self.differs_at = 0
@@ -151,7 +153,7 @@ class Follower:
             raise ReplayError(str(error) or "there is no memory left") from error
         if self.leader is None:
             return
-        self.was_quiet = self.quiet_count > 0
+        self.was_quiet = self.quiet_count > 0 and time.monotonic() - self._heard_s < max(UNHEARD_S, 2 * self._between_s)
         self.leader, self.quiet_count = None, 0
         if self._awaits_end and self.was_quiet and not self._is_ended.wait(OUTLIVED_S) and has_majority(self.members):
             self.was_quiet = False
@@ -163,7 +165,7 @@ class Follower:
         self.leader_zxid = 0
         learner = Learner(self.zxid)
         link.settimeout(POLL_S)
-        heard_s = awake_s = time.monotonic()
+        self._heard_s = time.monotonic()
         while not self._is_ended.is_set():
             if sent := learner.take_sent():
                 link.sendall(sent)
@@ -171,21 +173,17 @@ class Follower:
             try:
                 data = link.recv(RECEIVE_BYTES)
             except TimeoutError:
-                if time.monotonic() - heard_s > SILENT_S_MAX:
-                    self.quiet_count = 0  # it may go on where we cannot hear it
+                if time.monotonic() - self._heard_s > SILENT_S_MAX:
                     raise ProtocolError(f"says nothing for {SILENT_S_MAX:g} s") from None
                 continue
-            finally:
-                was_away, awake_s = time.monotonic() - awake_s > AWAY_S, time.monotonic()
-                if was_away:
-                    self.quiet_count = 0
             if not data:
                 raise ProtocolError("has closed the connection")
             heard_s = time.monotonic()
+            self._heard_s, self._between_s = heard_s, heard_s - self._heard_s
             learner.receive(data)
             while not self._is_ended.is_set() and (event := learner.next_event()) is not None:
                 self.leader = address
-                self._on_event(event, learner, is_news=heard_s - asked_s > NEWS_S_MIN and not was_away)
+                self._on_event(event, learner, is_news=heard_s - asked_s > NEWS_S_MIN)
 
     def _on_event(self, event: Event, learner: Learner, is_news: bool) -> None:
         """is_news: it was waited for, so nothing is on its way behind which it has stood.  Raises ProtocolError."""
