@@ -109,10 +109,16 @@ def test_where_the_clear_is_allowed_nodes_go_over_to_tls_one_by_one(tmp_path: Pa
         assert "in the clear" not in caplog.text
         pair.end(pair.two)
         pair.until(lambda: pair.one.take_lost() == [2])
-        pair.tls = {}
+        with_tls, pair.tls = pair.tls, {}
         pair.two = pair.start(2, incarnation=23)
         pair.speak()
         assert caplog.text.count("is spoken to in the clear: the other side speaks without TLS only") == 1
+        caplog.set_level(logging.INFO)
+        pair.end(pair.two)
+        pair.until(lambda: pair.one.take_lost() == [2])
+        pair.tls = with_tls
+        pair.two = pair.start(2, incarnation=24)
+        pair.until(lambda: "node 2 is spoken to inside TLS from now on" in caplog.text)
 
 
 def test_who_was_spoken_to_in_the_clear_is_not_once_its_certificate_is_good(

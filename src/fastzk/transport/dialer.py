@@ -75,6 +75,8 @@ class Dialer:
                 self._tries = 0
                 self._missed_s = self._tell_s = 0.0
                 self._was_refused = False
+            if self._tell_clear_s and connection.certificate is not None:
+                self._tell_inside()
             self._replace(connection, now_s)
         elif now_s < self._due_s:
             return
@@ -142,14 +144,17 @@ class Dialer:
         if self.successor is not None:
             if self.successor.is_ready and not connection.wants_room:
                 if connection.certificate is None and self.successor.certificate is not None:
-                    self._tell_clear_s = 0.0
-                    logger.info("node %d is spoken to inside TLS from now on", self._node_id)
+                    self._tell_inside()
                 self.connection, self.successor, self._is_successor_refused = self.successor, None, False
                 connection.close()
             elif now_s >= self._due_s:
                 self.end_successor(now_s)
         elif now_s >= self._replace_s and self._is_outdated(connection):
             self.successor = self._call(now_s)
+
+    def _tell_inside(self) -> None:
+        self._tell_clear_s = 0.0
+        logger.info("node %d is spoken to inside TLS from now on", self._node_id)
 
     def _counts_as_refused(self, connection: Connection) -> bool:
         return connection.is_refused and self._tls is not None and self._tls.is_needed
