@@ -28,7 +28,12 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
         ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
         ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),
-        ({"heard_first": NODE_3 | NODE_4}, 1, 0, "no leader is known; an election is under way"),
+        (
+            {"heard_first": NODE_3 | NODE_4},
+            1,
+            0,
+            "no leader is known; an election is under way, or the others follow one that is not heard here: node 2 at zk2:2881",
+        ),
         ({"heard_first": NODE_2 | NODE_3, "heard_unsound": 1}, 1, 0, "no leader is known; an election is under way"),
         (
             {"foreign_first": NODE_3 | NODE_4},

@@ -40,10 +40,12 @@ def why_not_serving(facts: NodeFacts) -> str:
     is_voter = facts.node_id in {each.node_id for each in voters}
     is_unsound = bool(is_voter and is_founded and facts.engine["rejoining"])
     others_unsound = facts.engine["heard_unsound"] if is_founded else 0  # founders do not count yet, and need not
+    silent = [each for each in missing if each.node_id not in facts.foreign]
     if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
-        return "no leader is known; an election is under way"
+        unheard = f", or the others follow one that is not heard here: {_named(silent)}" if silent else ""
+        return f"no leader is known; an election is under way{unheard}"
     reasons = []
-    if silent := [each for each in missing if each.node_id not in facts.foreign]:
+    if silent:
         reasons.append(f"nothing is heard of {_named(silent)}")
     if refusals := facts.engine["peer_tls_refusals"]:
         reasons.append(f"TLS fails with {refusals} of the others, and the log says whose certificate is refused")
