@@ -303,7 +303,7 @@ def parse_listen(
         raise ConfigError(
             f"{option} {text!r}: only loopback addresses (127.0.0.0/8, ::1, localhost) are accepted here, because nothing on this "
             f"port is encrypted and whoever reaches it may do all that ACLs leave open. {CLEAR_PORTS[port]}. "
-            f"A network that keeps strangers out: say so with --insecure-listen {port}"
+            f"A network that keeps strangers out: say so, for all such ports in one list, with --insecure-listen {port}"
         )
     return address
 
