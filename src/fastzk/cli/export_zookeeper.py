@@ -93,6 +93,8 @@ def _check_names(data: str, directory: str) -> None:
 
 def _hints(contents: "Contents") -> Iterator[str]:
     """What ZooKeeper would do with the directory that its owner might not expect, a line each."""
+    from fastzk.zookeeper._snapshot_writer import ROOT_QUOTA
+
     if contents.lost_sessions:
         yield (
             f"{contents.lost_sessions} sessions began with fastzk, and ZooKeeper does not know their passwords: their clients "
@@ -109,7 +111,7 @@ def _hints(contents: "Contents") -> Iterator[str]:
     if contents.request_limits:
         yield f"quotas limit requests ({contents.request_limits} of them), which ZooKeeper does not do"
     if contents.has_root_quota:
-        yield "/zookeeper/quota/zookeeper_limits is left out: ZooKeeper does not start with it"
+        yield f"{ROOT_QUOTA} is left out: ZooKeeper does not start with it"
     if contents.largest_bytes > JUTE_BYTES_MAX:
         needed = -(-(contents.largest_bytes + REQUEST_BYTES) // JUTE_BYTES_STEP) * JUTE_BYTES_STEP
         yield (

@@ -2,6 +2,8 @@ from typing import NamedTuple, final
 
 from fastzk._core.memory.arena import Arena
 
+ROOT_QUOTA: str
+
 class Contents(NamedTuple):
     znodes: int
     ttl_znodes: int
