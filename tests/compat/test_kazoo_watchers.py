@@ -147,8 +147,8 @@ def test_watches_live_on_in_a_new_session(connect: Connect, place: str, hosts: s
     watching.add_listener(states.append)
     # Whoever has the number and the password of a session may end it: so a client loses it in the middle of its work.
     end_session(hosts, *watching.client_id)
-    wait_for(lambda: states[-1:] == [KazooState.CONNECTED], WAIT_S, "a new session")
-    assert KazooState.LOST in states
+    # If it has come back in between it was connected once before, in its old session.
+    wait_for(lambda: KazooState.LOST in states and states[-1] == KazooState.CONNECTED, WAIT_S, "a new session")
     writer.set(place, b"new")
     heard(data, b"new")
     writer.create(f"{place}/a")
