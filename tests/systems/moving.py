@@ -46,7 +46,9 @@ def take_over(terminal: pexpect.spawn, zookeeper: ZooKeeperEnsemble, door: Door)
     for number in zookeeper.running:
         zookeeper.kill(number)
     terminal.sendline()
-    if terminal.expect(["if clients were kept out", "Enter goes on without"]):  # the session of one of them has ended meanwhile
+    if terminal.expect(["if clients were kept out", "Enter goes on without"]):
+        doubts = [line.partition(",")[0] for line in str(terminal.before).splitlines() if line.endswith(".")]
+        assert doubts == ["Writes came after all", "Unless clients were kept out"], "but for a session that ends, it asks nothing"
         terminal.sendline()
     found: dict[str, object] = json.loads(next(line for line in ended(terminal, 0).splitlines() if line.startswith('{"directory"')))
     return found
