@@ -144,7 +144,7 @@ def fill_log_window(node: Node) -> None:
     """A member keeps the newest entries for the others, up to so many bytes: in a long run it comes to that, whatever they are."""
     with kazoo_client(node.zk_host, 20.0) as client:
         client.create("/large", ephemeral=True)
-        for _ in range(Limits().window_bytes_max // len(LARGE) + 1):
+        for _ in range(Limits().window_spare_bytes_max // len(LARGE) + 1):
             client.set("/large", LARGE)
 
 

@@ -86,6 +86,10 @@ class LogMachine(RuleBasedStateMachine):
     def forget_delivered(self) -> None:
         self.log.forget_delivered()
 
+    @rule(bytes_max=st.sampled_from([0, 400]), index=st.integers(0, 60))
+    def forget_spare(self, bytes_max: int, index: int) -> None:
+        self.log.forget_spare(bytes_max, index)
+
     @precondition(lambda self: min(self.log.delivered_index, self.log.synced_index) >= self.log.first_index)
     @rule(data=st.data())
     def compact(self, data: st.DataObject) -> None:

@@ -199,8 +199,8 @@ MUTANTS = (
         5,
         "forgets unsynced ranges when its window is full",
         "log.py",
-        "if self._window_bytes <= target or entries.last_index > self.synced_index:",
-        "if self._window_bytes <= target:",
+        "edge = min(edge, self.synced_index)",
+        "pass",
     ),
     Mutant(
         0,

@@ -4,7 +4,10 @@ Method: a machine over a file in memory, as a node has it: the system says how m
 made, and most are deleted in no order."""
 
 import os
+import platform
 import random
+import subprocess
+import sys
 
 import pytest
 from test_full_arena import Log
@@ -95,3 +98,25 @@ def test_what_messages_have_left_is_given_back_once_it_is_quiet() -> None:
         log.empty_pages.tend()
     assert memory_bytes(os.getpid())[0] < full - 50 * MIB
     assert len(last) == 60_000
+
+
+BLOCKS_THAT_COME_AND_GO = """
+import resource
+from fastzk.storage._pages import keep_freed, trim_heap
+
+def faults():
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+    [bytes([number]) * (1 << 20) for number in range(8)]
+    return resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before
+
+keep_freed(16 << 20)
+print(faults(), faults())
+trim_heap()
+print(faults())
+"""
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="other C libraries are not asked")
+def test_the_memory_of_large_blocks_is_used_again_until_the_heap_is_trimmed() -> None:
+    first, again, trimmed = map(int, subprocess.check_output([sys.executable, "-c", BLOCKS_THAT_COME_AND_GO]).split())
+    assert again < min(first, trimmed) / 10

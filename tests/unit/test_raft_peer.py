@@ -352,6 +352,26 @@ def test_what_the_window_no_longer_holds_comes_from_the_disk() -> None:
     assert story.disks[3].last_index == 41
 
 
+def test_only_the_leader_keeps_in_memory_what_a_follower_lacks_and_only_so_long() -> None:
+    story = script("nodes 3 window_spare_bytes_max=1000", "elect 1", "stabilize", "cut 3", "propose 1 1 some", "stabilize")
+    (lacked,) = story.disks[1].read(story.disks[1].last_index, 1)
+
+    def let_go(proposals: int) -> int:
+        """How many windows do, of the range that all nodes here share."""
+        holders = sys.getrefcount(lacked)
+        for _ in range(proposals):
+            story.run("propose 1 1 more")
+            story.run("stabilize")
+        return holders - sys.getrefcount(lacked)
+
+    assert let_go(3) == 0
+    assert let_go(20) == 1, "the follower that has it"
+    for command in ("mend", "tick 1", "stabilize"):
+        story.run(command)
+    assert story.disks[3].ranges() == story.disks[1].ranges()
+    assert let_go(2) == 1, "the leader"
+
+
 @pytest.mark.parametrize("count", [1, 3])
 def test_only_who_has_others_to_send_it_to_keeps_what_is_applied_in_memory(count: int) -> None:
     story = script(f"nodes {count}", "elect 1", "stabilize", "propose 1 1 some", "stabilize")

@@ -46,6 +46,9 @@ cdef class Leader:
     @cython.locals(progress=Progress, matched=dict, index="long long", entries=Range)
     cpdef maybe_commit(self)
 
+    @cython.locals(progress=Progress, least="long long")
+    cpdef long long least_matched(self) except -1
+
     @cython.locals(progress=Progress, last_index="long long")
     cpdef Synced synced_ahead(self, other)
     cpdef bint is_asked(self) except -1

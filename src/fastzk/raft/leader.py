@@ -178,6 +178,13 @@ class Leader:
             self._uncommitted_bytes -= len(entries.payload)
             del self._uncommitted[0]
 
+    def least_matched(self) -> int:
+        """Up to where every other node is known to have the log."""
+        least = self._log.last_index
+        for progress in self.progress.values():
+            least = min(least, progress.match_index)
+        return least
+
     def synced_ahead(self, other: int) -> Synced | None:
         """What lets another node commit by itself once this node's disk has the log; None: its disk would not be enough."""
         progress, last_index = self.progress.get(other), self._log.last_index

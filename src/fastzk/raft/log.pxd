@@ -3,7 +3,7 @@
 cimport cython
 from fastzk.raft.messages cimport Range
 
-cdef int COUNTER_BITS, EVICTED_PART, RANGE_BYTES_OVERHEAD
+cdef int COUNTER_BITS, EVICTED_MAX, EVICTED_PART, RANGE_BYTES_OVERHEAD
 
 
 cdef class RaftLog:
@@ -55,6 +55,7 @@ cdef class RaftLog:
 
     @cython.locals(entries=Range, keep=Py_ssize_t)
     cdef _forget(self, long long edge)
+    cpdef forget_spare(self, long long bytes_max, long long index)
 
     @cython.locals(entries=Range, count=Py_ssize_t, target="long long")
-    cdef _evict(self)
+    cdef _evict(self, long long bytes_max, long long edge)

@@ -7,8 +7,8 @@ Rule: the reader is asked only for what is durable and was not truncated, so it 
     first_index ........ window_first - 1 | window_first ............ synced_index ........ last_index
                                             recent, kept for learners | must be here: not yet synced
 
-The window holds everything unsynced and as much of the recent past as its limit allows; what is older is read again
-through the LogReader.  Ranges go to the log thread in order, once, by take_unhanded(); its reports return to synced().
+The window holds everything unsynced and as much of the recent past as somebody lacks, within its limit; what is older is read
+again through the LogReader.  Ranges go to the log thread in order, once, by take_unhanded(); its reports return to synced().
 
 Why the generation: a range can be handed out, truncated, and handed out again when a later leader has it after all.
 The report of the first writing, still on its way, would then vouch for the second one, which may not be on the disk:
@@ -25,8 +25,8 @@ from fastzk.raft.messages import COUNTER_BITS, Range
 
 # What a range costs beside its payload, so that many small ones are limited too.
 RANGE_BYTES_OVERHEAD = 128
-# A full window forgets one of so many parts: of the smallest ranges that takes half a millisecond.
-EVICTED_PART = 64
+# A full window forgets one of so many parts; and so many ranges at most, which takes a millisecond.
+EVICTED_PART, EVICTED_MAX = 64, 8192
 
 
 class LogReader(Protocol):
@@ -239,7 +239,7 @@ class RaftLog:
         held = self.epoch_at(last_index)
         assert held == epoch, f"Z2: {last_index} is reported in epoch {epoch}, it is of epoch {held}"
         self.synced_index = last_index
-        self._evict()
+        self._evict(self._window_bytes_max, self.last_index)
         return True
 
     def commit(self, index: int) -> None:
@@ -292,14 +292,19 @@ class RaftLog:
             self._window_bytes -= len(entries.payload) + RANGE_BYTES_OVERHEAD
         del self._window[:keep], self._firsts[:keep]
 
-    def _evict(self) -> None:
-        """Forgets the oldest synced ranges when the window is too big: many at a time, but no more than a moment's work."""
-        if self._window_bytes <= self._window_bytes_max:
+    def forget_spare(self, bytes_max: int, index: int) -> None:
+        """Nobody is to be sent anything up to index: what is applied of that need not make the window larger than this."""
+        self._evict(bytes_max, min(index, self.delivered_index))
+
+    def _evict(self, bytes_max: int, edge: int) -> None:
+        """Forgets the oldest synced ranges up to edge when the window is too big: many at a time, but only a moment's work."""
+        if self._window_bytes <= bytes_max:
             return
-        target = self._window_bytes_max - self._window_bytes_max // EVICTED_PART
+        edge = min(edge, self.synced_index)
+        target = bytes_max - bytes_max // EVICTED_PART
         count = 0
         for entries in self._window:
-            if self._window_bytes <= target or entries.last_index > self.synced_index:
+            if self._window_bytes <= target or entries.last_index > edge or count == EVICTED_MAX:
                 break
             self._window_bytes -= len(entries.payload) + RANGE_BYTES_OVERHEAD
             count += 1

@@ -332,6 +332,8 @@ class Peer(Elector):
         self._is_stirred = True
         if not self._log.synced(last_index, epoch, generation):
             return
+        spare_index = last_index if self._leader is None else self._leader.least_matched()
+        self._log.forget_spare(self._limits.window_spare_bytes_max, spare_index)
         if self._leader is None:
             self._follower.is_reply_due |= not is_told
             self._follower.maybe_commit(self.epoch)

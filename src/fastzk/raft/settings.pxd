@@ -11,3 +11,4 @@ cdef class Limits:
     cdef readonly long long apply_bytes_max
     cdef readonly long long leave_ticks
     cdef readonly long long counter_max
+    cdef readonly long long window_spare_bytes_max

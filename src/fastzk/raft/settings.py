@@ -31,3 +31,6 @@ class Limits:
     leave_ticks: int = 100
     # The last counter of an epoch.  Kept off the true end, so that no arithmetic ever meets it.
     counter_max: int = COUNTER_MAX - (1 << 16)
+    # The window while nobody is known to lack any of it: for the next leader's first moment.  Its memory is used again while the
+    # processor's caches still have it.
+    window_spare_bytes_max: int = 1 << 20

@@ -39,9 +39,11 @@ cdef extern from *:
     #define malloc_trim(kept) 0
     #define mallopt(what, value) 0
     #define M_ARENA_MAX 0
+    #define M_MMAP_THRESHOLD 0
+    #define M_TRIM_THRESHOLD 0
     #endif
     """
-    const int M_ARENA_MAX
+    const int M_ARENA_MAX, M_MMAP_THRESHOLD, M_TRIM_THRESHOLD
     int malloc_trim(size_t kept) nogil
     int mallopt(int what, int value) nogil
 
@@ -55,6 +57,7 @@ cdef enum:
     MADV_COLLAPSE = 25          # Linux 6.1; the C library may be older
     PAGE = 4096                 # no page is smaller; of larger ones mincore() tells fewer
     HUGE_PAGE = 2 << 20
+    MMAP_THRESHOLD_MAX = 32 << 20       # mallopt(3)
 
 
 def memory_file(const char *name) -> int:
@@ -108,6 +111,13 @@ def give_back(const unsigned char[::1] region not None, size_t begin, size_t end
 def keep_one_heap() -> None:
     """Has all threads of this process use the same heap, from now on: each further one takes a megabyte."""
     mallopt(M_ARENA_MAX, 1)
+
+
+def keep_freed(int size) -> None:
+    """Has the heap keep so much of what is freed, until trim_heap(): else the system gets the pages of each large block back, and
+    must clear them for the next."""
+    mallopt(M_MMAP_THRESHOLD, min(size, <int>MMAP_THRESHOLD_MAX))
+    mallopt(M_TRIM_THRESHOLD, size)
 
 
 def trim_heap() -> None:

@@ -29,7 +29,7 @@ from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import AppendReply, ProtocolError, Synced
 from fastzk.raft.settings import Limits
-from fastzk.storage._pages import keep_one_heap
+from fastzk.storage._pages import keep_freed, keep_one_heap
 from fastzk.storage.data_directory import check_still_there
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.empty_pages import EmptyPages
@@ -166,6 +166,8 @@ class Engine:
             spare_cores=setup.spare_cores,
         )
         self._core = NodeCore(config, arena, world, _monotonic_ms())
+        if config.peers:
+            keep_freed(lag.window_bytes_max)
         self._upgrade = Upgrade(is_open=is_upgraded(world.disk, str(config.data_dir), config.node_id, setup.uid))
         self._huge_pages = HugePages(region, arena)
         self._empty_pages = EmptyPages(region, arena)
