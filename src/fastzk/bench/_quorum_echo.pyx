@@ -24,6 +24,7 @@ from fastzk.transport._ring cimport Ring
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
+from libc.string cimport memset
 
 from fastzk import limits
 
@@ -44,6 +45,7 @@ cdef enum:
     MEMBERS = 3
     HELD_MAX = 64                   # batches that one connection waits for; what is beyond waits for the newest
     PART_BYTES_MAX = 1 << 20        # of a batch, on its way to the engine
+    PAGE_BYTES = 4096
     RECV_BYTES = 1 << 18
     EVENTS_MAX = 16
     TAG_WAKER = -2
@@ -208,6 +210,18 @@ cdef void log_put(log_t *log, const void *block, size_t size, uint64_t number) n
         PyThread_release_lock(log.filled)
 
 
+cdef void log_write(log_t *log, buffer_t *block) noexcept nogil:
+    """With zeros to the end of its page, as a node does: to write a part of one that it has forgotten the kernel would read it."""
+    cdef int64_t zeros, size = <int64_t>buffer_live(block)
+    if log.offset + size > log.file_bytes:
+        log.offset = 0
+    zeros = -(log.offset + size) & (PAGE_BYTES - 1)
+    memset(buffer_room(block, zeros), 0, zeros)
+    FZ_ASSERT(pwrite(log.fd, buffer_begin(block), size + zeros, log.offset) == size + zeros)
+    FZ_ASSERT(fdatasync(log.fd) == 0)
+    log.offset += size
+
+
 cdef void log_run(log_t *log) noexcept nogil:
     """Until the process ends."""
     cdef buffer_t block, empty
@@ -226,11 +240,7 @@ cdef void log_run(log_t *log) noexcept nogil:
         log.queue = empty
         number = log.newest
         PyThread_release_lock(log.lock)
-        if log.offset + <int64_t>buffer_live(&block) > log.file_bytes:
-            log.offset = 0
-        FZ_ASSERT(pwrite(log.fd, buffer_begin(&block), buffer_live(&block), log.offset) == <ssize_t>buffer_live(&block))
-        FZ_ASSERT(fdatasync(log.fd) == 0)
-        log.offset += <int64_t>buffer_live(&block)
+        log_write(log, &block)
         poke64_release(&log.synced, number)
         if log.ack_fd >= 0:
             FZ_ASSERT(write(log.ack_fd, &number, 8) == 8)
