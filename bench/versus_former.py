@@ -276,13 +276,23 @@ def compare_restart(former: Path, scale: float) -> None:
 
 
 def compare_memory(former: Path, scale: float) -> None:
-    """Of znodes that a client has made."""
+    """Of a node without a client, of znodes that one has made, and of three nodes that were written to."""
     znodes = stage.scaled(memory.ZNODES, scale, 1000)
 
     def take(node: Node, of: str, _pair: int) -> float:
         return memory.measured(node)[of] / znodes
 
+    def take_all(ensemble: Ensemble, _pair: int) -> float:
+        return stage.memory(stage.all_pids(ensemble.nodes), "Pss") / (1 << 20)
+
+    def take_written(ensemble: Ensemble, pair: int) -> float:
+        rate_of(stage.leader_first(ensemble), Load("setData"), Pace.at(scale))
+        return take_all(ensemble, pair)
+
+    with both(former, 3) as ensembles:
+        compare("PSS of three nodes behind setData, MiB", [partial(take_written, ensemble) for ensemble in ensembles], 1)
     with both(former, 1) as ensembles:
+        compare("PSS of an empty node, MiB", [partial(take_all, ensemble) for ensemble in ensembles], 1)
         nodes = [ensemble.node(1) for ensemble in ensembles]
         for node in nodes:
             memory.create(node, znodes)
