@@ -261,11 +261,11 @@ def test_reads_that_were_handed_over(story: Story) -> None:
 
 
 def test_reads_of_any_length_and_number_wait_for_their_write(story: Story) -> None:
-    """The room of a short one is used again, that of so many at most."""
+    """A short queue is used again, a long one is not."""
     paths = [b"/" + b"p" * size for size in (1, 150, 185, 186, 187, 188, 195, 2, 3000)]
     for path in paths:
         story.create(path, path)
-    for count in (20, 6000, 7, 6000):
+    for count in (20, 6000, 2, 1, 63, 64, 65, 128, 6000):
         asked = [paths[(count + number) % len(paths)] for number in range(count)]
         story.machine.read(b"".join(entry(GET_DATA, packed(path) + b"\0", (story.serial + 1) << 32) for path in asked))
         assert story.machine.take_items(WORKER) == b""

@@ -18,6 +18,7 @@ from fastzk.node.engine.read_index import ReadIndex, question_of
 from fastzk.raft.messages import Append
 from fastzk.raft.peer import Membership, Peer
 from fastzk.wire.ensemble import Forward
+from support.items import parse_items
 from support.range_disk import RangeDisk
 
 LEADER, WORKER = 2, 1
@@ -57,3 +58,21 @@ def test_a_question_is_answered_for_the_process_that_has_asked() -> None:
     asked = [present.sync() for _ in range(3)]
     assert not any(present.answer(question) for question in questions)
     assert present.answer(asked[-1]).count(b"\0\0\0\1/") == 3
+
+
+def test_each_of_many_sessions_has_its_reads_answered_up_to_its_next_sync() -> None:
+    machine, sessions = Node(seed=1).machine, range(1, 700)  # more than there are buckets, and queues to spare
+    asked = ((OpCode.SYNC, b"\0\0\0\1/"), (OpCode.EXISTS, b"\0\0\0\1/\0"))
+    serials = itertools.count(1)
+
+    def ask() -> tuple[int, list[int]]:
+        own = [next(serials) for _ in asked]
+        for (op, body), serial in zip(asked, own, strict=True):
+            machine.read(b"".join(make_entry(op, body, session, serial=serial, node_id=1, worker=WORKER) for session in sessions))
+        return machine.ask(), own
+
+    for _ in range(2):
+        for question, own in [ask() for _ in range(3)]:
+            machine.confirm(question)
+            answered = [(item.session_id, item.serial) for item in parse_items(machine.take_items(WORKER))]
+            assert answered == list(itertools.product(sessions, own))

@@ -21,25 +21,25 @@ from libc.stdint cimport uint64_t
 
 cdef enum:
     WAITING_BUCKETS = 256
-    WAITING_USUAL = 256         # bytes of a read that waits, with a path of up to some 150: such room is used again
-    WAITING_SPARE_MAX = 4096    # so many are kept for that
+    WAITING_USUAL = 4096        # bytes of a session's reads, some thirty: a queue with no more room is used again
+    WAITING_SPARE_MAX = 256     # so many are kept for that
 
 
-cdef struct waiting_read_t:
-    waiting_read_t *next
-    uint64_t question           # of a sync: which one it waits for; else 0
-    # The entry follows.
+cdef struct waiting_queue_t:    # of one session; never empty
+    waiting_queue_t *next
+    uint64_t session_id
+    buffer_t reads              # entries, in the order in which they came
+    buffer_t questions          # for each sync among them: which one it waits for
 
 
 cdef struct waiting_reads_t:
-    uint64_t count
+    uint64_t count              # of queues
     uint64_t question           # the next one to the ensemble: for the syncs that come until it is asked
     uint64_t answered           # syncs of questions up to this one wait for nothing more
     buffer_t syncs              # (question, session id) of each that has come and is not known to be answered, oldest first
-    waiting_read_t *spare       # of WAITING_USUAL bytes each; the one that was used last is the first, and still in the cache
+    waiting_queue_t *spare      # the one that was used last is the first, and still in the cache
     uint64_t spare_count
-    waiting_read_t *first[WAITING_BUCKETS]      # by session, in the order in which they came
-    waiting_read_t *last[WAITING_BUCKETS]
+    waiting_queue_t *buckets[WAITING_BUCKETS]
 
 
 # A worker hands over a read: it is answered now, or waits.

@@ -1,23 +1,21 @@
-"""A table of lists; see waiting_reads.pxd.  It is empty but for syncs, and clients that pipeline reads among writes."""
+"""A queue for each session; see waiting_reads.pxd.  There are none but for syncs, and clients that pipeline reads among writes."""
 
 from fastzk._core.apply.worker_messages cimport answer_open, item_close, outbox_of
 from fastzk._core.codes cimport ERR_OK, OPCODE_ATTACH_SESSION, OPCODE_CLOSE_SESSION, OPCODE_SYNC
 from fastzk._core.memory.arena cimport arena_own
 from fastzk._core.memory.layout cimport (
-    FZ_ASSERT, ITEM_READ, buffer_append, buffer_begin, buffer_consume, buffer_free, buffer_live, item_t, ref_t, session_t)
+    FZ_ASSERT, ITEM_READ, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_free, buffer_live, item_t, ref_t,
+    session_t)
+from fastzk._core.memory.prefetch cimport AHEAD_MAX, ahead_apply
 from fastzk._core.tree.namespace cimport session_find
 from fastzk._core.tree.reads cimport READ_LOST, read_answer, read_decode, read_t
 from libc.stdint cimport int32_t, uint32_t
-from libc.stdlib cimport free, malloc
+from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy
 
 
 cdef inline uint32_t bucket_of(uint64_t session_id) noexcept nogil:
     return <uint32_t>((session_id * <uint64_t>0x9e3779b97f4a7c15) >> 56)
-
-
-cdef inline const entry_t *entry_of(const waiting_read_t *read) noexcept nogil:
-    return <const entry_t *>(read + 1)
 
 
 cdef inline uint32_t tail_of(const entry_t *read) noexcept nogil:
@@ -44,87 +42,95 @@ cdef inline const session_t *session_of(arena_t *a, uint64_t session_id) noexcep
     return <const session_t *>arena_own(a, ref) if ref else NULL
 
 
-cdef inline waiting_read_t *room_for(waiting_reads_t *waiting, const entry_t *entry) noexcept nogil:
-    cdef size_t size = sizeof(waiting_read_t) + entry.size
-    cdef waiting_read_t *read = waiting.spare
-    if read != NULL and size <= WAITING_USUAL:
-        waiting.spare = read.next
+cdef inline waiting_queue_t **place_of(waiting_reads_t *waiting, uint64_t session_id) noexcept nogil:
+    """What points to a session's queue; to NULL if it has none, and there one may be added."""
+    cdef waiting_queue_t **place = &waiting.buckets[bucket_of(session_id)]
+    while place[0] != NULL and place[0].session_id != session_id:
+        place = &place[0].next
+    return place
+
+
+cdef waiting_queue_t *new_queue(waiting_reads_t *waiting, uint64_t session_id) noexcept nogil:
+    cdef waiting_queue_t *queue = waiting.spare
+    if queue != NULL:
+        waiting.spare = queue.next
         waiting.spare_count -= 1
-        return read
-    read = <waiting_read_t *>malloc(max(size, <size_t>WAITING_USUAL))
-    FZ_ASSERT(read != NULL)
-    return read
-
-
-cdef inline void give_back(waiting_reads_t *waiting, waiting_read_t *read) noexcept nogil:
-    if sizeof(waiting_read_t) + entry_of(read).size > WAITING_USUAL or waiting.spare_count == WAITING_SPARE_MAX:
-        free(read)
     else:
-        read.next = waiting.spare
-        waiting.spare = read
-        waiting.spare_count += 1
+        queue = <waiting_queue_t *>calloc(1, sizeof(waiting_queue_t))
+        FZ_ASSERT(queue != NULL)
+    queue.next = NULL
+    queue.session_id = session_id
+    waiting.count += 1
+    return queue
 
 
-cdef inline waiting_read_t *first_of(waiting_reads_t *waiting, uint64_t session_id, waiting_read_t **before) noexcept nogil:
-    """The read of a session that has come first, and what stands before it in its bucket."""
-    cdef waiting_read_t *read = waiting.first[bucket_of(session_id)]
-    before[0] = NULL
-    while read != NULL and entry_of(read).session_id != session_id:
-        before[0] = read
-        read = read.next
-    return read
-
-
-cdef void take_out(waiting_reads_t *waiting, waiting_read_t *before, waiting_read_t *read) noexcept nogil:
-    cdef uint32_t bucket = bucket_of(entry_of(read).session_id)
-    if before != NULL:
-        before.next = read.next
-    else:
-        waiting.first[bucket] = read.next
-    if waiting.last[bucket] == read:
-        waiting.last[bucket] = before
+cdef void drop(waiting_reads_t *waiting, waiting_queue_t **place) noexcept nogil:
+    """Takes a queue out, with whatever it holds."""
+    cdef waiting_queue_t *queue = place[0]
+    place[0], queue.next = queue.next, NULL
     waiting.count -= 1
+    if queue.reads.capacity > WAITING_USUAL or waiting.spare_count == WAITING_SPARE_MAX:
+        free_all(queue)
+        return
+    buffer_clear(&queue.reads)
+    buffer_clear(&queue.questions)
+    queue.next, waiting.spare = waiting.spare, queue
+    waiting.spare_count += 1
 
 
 cdef void waiting_take(waiting_reads_t *waiting, arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil:
-    cdef uint32_t bucket = bucket_of(entry.session_id)
+    cdef waiting_queue_t **place = place_of(waiting, entry.session_id)
     cdef const session_t *session = session_of(a, entry.session_id)
     cdef uint64_t sync[2]
-    cdef waiting_read_t *read
     if is_stale(entry, session):
         return
-    if (entry.op != OPCODE_SYNC and not stands_behind(entry, session)
-            and (waiting.count == 0 or first_of(waiting, entry.session_id, &read) == NULL)):
-        answer(a, out, entry)
-        return
-    read = room_for(waiting, entry)
-    memcpy(read + 1, entry, entry.size)
-    read.next = NULL
-    read.question = 0
+    if place[0] == NULL:
+        if entry.op != OPCODE_SYNC and not stands_behind(entry, session):
+            answer(a, out, entry)
+            return
+        place[0] = new_queue(waiting, entry.session_id)
+    buffer_append(&place[0].reads, entry, entry.size)
     if entry.op == OPCODE_SYNC:
-        read.question = sync[0] = waiting.question
-        sync[1] = entry.session_id
+        sync[0], sync[1] = waiting.question, entry.session_id
+        buffer_append(&place[0].questions, sync, sizeof(uint64_t))
         buffer_append(&waiting.syncs, sync, sizeof(sync))
-    if waiting.last[bucket] != NULL:
-        waiting.last[bucket].next = read
-    else:
-        waiting.first[bucket] = read
-    waiting.last[bucket] = read
-    waiting.count += 1
+
+
+cdef inline uint32_t take_due(waiting_queue_t *queue, const session_t *session, uint64_t question) noexcept nogil:
+    """Takes reads from its front, AHEAD_MAX at most, and gives how many; their bytes stay until something is added."""
+    cdef const entry_t *read
+    cdef uint32_t count = 0
+    while buffer_live(&queue.reads) and count < AHEAD_MAX:
+        read = <const entry_t *>buffer_begin(&queue.reads)
+        if stands_behind(read, session):
+            break
+        if read.op == OPCODE_SYNC:
+            if (<const uint64_t *>buffer_begin(&queue.questions))[0] > question:
+                break
+            buffer_consume(&queue.questions, sizeof(uint64_t))
+        buffer_consume(&queue.reads, read.size)
+        count += 1
+    return count
 
 
 cdef void answer_due(waiting_reads_t *waiting, arena_t *a, outbox_t *out, uint64_t session_id, const session_t *session,
                      uint64_t question) noexcept nogil:
     """Answers reads of a session, in their order, up to the first that waits for a write, or for a later question than this."""
-    cdef waiting_read_t *before
-    cdef waiting_read_t *read
-    while True:
-        read = first_of(waiting, session_id, &before)
-        if read == NULL or stands_behind(entry_of(read), session) or read.question > question:
-            return
-        take_out(waiting, before, read)
-        answer(a, out, entry_of(read))
-        give_back(waiting, read)
+    cdef waiting_queue_t **place = place_of(waiting, session_id)
+    cdef uint32_t _i, count = AHEAD_MAX
+    cdef const entry_t *read
+    if place[0] == NULL:
+        return
+    while count == AHEAD_MAX:
+        read = <const entry_t *>buffer_begin(&place[0].reads)
+        count = take_due(place[0], session, question)
+        if count > 1:
+            ahead_apply(a, read, count)
+        for _i in range(count):
+            answer(a, out, read)
+            read = <const entry_t *>(<const char *>read + read.size)
+    if not buffer_live(&place[0].reads):
+        drop(waiting, place)
 
 
 cdef void waiting_before(waiting_reads_t *waiting, arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil:
@@ -140,14 +146,16 @@ cdef void waiting_after(waiting_reads_t *waiting, arena_t *a, outbox_t *out, con
     """Whoever asked for what waits is gone when the session is over, or speaks through another connection since this entry: an
     attach may also be an old one's repeat, which changes nothing, or one for a session that only a worker knows: it is refused."""
     cdef const session_t *session
-    if waiting.first[bucket_of(entry.session_id)] == NULL:
-        return
+    cdef waiting_queue_t **place
     if entry.node_id != out.node_id and entry.op != OPCODE_CLOSE_SESSION and entry.op != OPCODE_ATTACH_SESSION:
+        return
+    place = place_of(waiting, entry.session_id)
+    if place[0] == NULL:
         return
     session = session_of(a, entry.session_id)
     if (session == NULL and entry.op == OPCODE_CLOSE_SESSION
             or session != NULL and session.attach_zxid == a.header.applied_zxid):
-        drop(waiting, entry.session_id)
+        drop(waiting, place)
     else:
         answer_due(waiting, a, out, entry.session_id, session, waiting.answered)
 
@@ -162,17 +170,6 @@ cdef void waiting_confirm(waiting_reads_t *waiting, arena_t *a, outbox_t *out, u
             return
         buffer_consume(&waiting.syncs, sizeof(sync))
         answer_due(waiting, a, out, sync[1], session_of(a, sync[1]), question)
-
-
-cdef void drop(waiting_reads_t *waiting, uint64_t session_id) noexcept nogil:
-    cdef waiting_read_t *before
-    cdef waiting_read_t *read
-    while True:
-        read = first_of(waiting, session_id, &before)
-        if read == NULL:
-            return
-        take_out(waiting, before, read)
-        give_back(waiting, read)
 
 
 cdef void answer(arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil:
@@ -201,19 +198,21 @@ cdef void answer(arena_t *a, outbox_t *out, const entry_t *entry) noexcept nogil
     item_close(items, place)
 
 
-cdef void free_all(waiting_read_t *read) noexcept nogil:
-    cdef waiting_read_t *following
-    while read != NULL:
-        following = read.next
-        free(read)
-        read = following
+cdef void free_all(waiting_queue_t *queue) noexcept nogil:
+    cdef waiting_queue_t *following
+    while queue != NULL:
+        following = queue.next
+        buffer_free(&queue.reads)
+        buffer_free(&queue.questions)
+        free(queue)
+        queue = following
 
 
 cdef void waiting_free(waiting_reads_t *waiting) noexcept nogil:
     cdef int bucket
     for bucket in range(WAITING_BUCKETS):
-        free_all(waiting.first[bucket])
-        waiting.first[bucket] = waiting.last[bucket] = NULL
+        free_all(waiting.buckets[bucket])
+        waiting.buckets[bucket] = NULL
     free_all(waiting.spare)
     waiting.spare = NULL
     buffer_free(&waiting.syncs)
