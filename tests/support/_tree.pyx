@@ -115,7 +115,7 @@ def create(Arena arena, bytes path, data, bytes vector, int32_t flags, uint64_t 
     cdef arena_t *a = &arena.arena
     cdef bytes made = bytes(len(path) + 11)
     cdef uint32_t made_size = 0
-    cdef uint64_t hash = 0
+    cdef uint32_t hash = 0
     cdef bytes content = b"" if data is None else data
     cdef uint32_t size = NULL_DATA if data is None else <uint32_t>len(content)
     cdef int err = 0
@@ -356,6 +356,11 @@ def sessions(Arena arena) -> list[int]:
 
 def paths(Arena arena) -> list[bytes]:
     """Every path, by way of the index."""
+    return [path for chain in path_chains(arena) for path in chain]
+
+
+def path_chains(Arena arena) -> list[list[bytes]]:
+    """The paths in each bucket of the index."""
     cdef arena_t *a = &arena.arena
     cdef const ref_t *buckets = <const ref_t *>(a.base + a.index_offset)
     cdef const znode_t *znode
@@ -363,9 +368,10 @@ def paths(Arena arena) -> list[bytes]:
     found = []
     for bucket in range((1 << a.header.index_level) + a.header.index_split):
         ref = buckets[<uint64_t>bucket]
+        found.append([])
         while ref:
             znode = tree_see(a, ref)
-            found.append(znode.path[:znode.path_size])
+            found[bucket].append(znode.path[:znode.path_size])
             ref = znode.hash_next
     return found
 

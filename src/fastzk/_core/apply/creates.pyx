@@ -40,7 +40,7 @@ from fastzk._core.jute cimport jute_bytes, jute_int, jute_long
 from fastzk._core.memory.layout cimport buffer_append, buffer_be32, ref_t, znode_t
 from fastzk._core.tree.paths cimport PATH_SIZE_MAX, SUFFIX_SIZE_MAX, path_is_valid, path_last_slash
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
-from fastzk._core.tree.namespace cimport tree_find_hashed, tree_judge_create
+from fastzk._core.tree.namespace cimport tree_find, tree_judge_create
 from fastzk._core.tree.znode cimport path_hash
 from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.apply.operation cimport data_take
@@ -108,7 +108,7 @@ cdef int create_judge(arena_t *a, operation_t *o, scratch_t *scratch, const call
     if o.acl_err:
         return o.acl_err
     o.hash = path_hash(o.path, <uint32_t>slash if slash else 1)
-    o.ref = tree_find_hashed(a, o.path, <uint32_t>slash, o.hash) if slash else a.header.root
+    o.ref = tree_find(a, o.path, <uint32_t>slash) if slash else a.header.root
     if o.ref == 0:
         return ERR_NO_NODE
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, PERM_CREATE, who):

@@ -45,7 +45,7 @@ ctypedef struct scratch_t:
     buffer_t body               # of the reply
     const char *large           # the data, in the arena already, of a write whose bytes are without it; else NULL
     uint64_t soft_breaches      # writes that went beyond a quota that only warns
-    uint64_t made_hash          # path_hash() of `made`
+    uint32_t made_hash          # index_hash() of `made`
     uint32_t made_size
     char made[MADE_SIZE_MAX]    # the path that a create makes
 

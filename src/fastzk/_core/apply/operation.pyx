@@ -41,7 +41,7 @@ from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
 from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.memory.capacity cimport room_is_left
-from fastzk._core.tree.namespace cimport tree_find, tree_find_hashed, tree_judge_delete, tree_set_acl, tree_stat
+from fastzk._core.tree.namespace cimport tree_find, tree_judge_delete, tree_set_acl, tree_stat
 from fastzk._core.tree.znode cimport path_hash
 from libc.string cimport memcmp
 
@@ -176,7 +176,7 @@ cdef inline int find_permitted(arena_t *a, operation_t *o, int32_t perm, const c
     if o.path is NULL:
         return ERR_BAD_ARGUMENTS
     o.hash = path_hash(o.path, <uint32_t>o.path_size)
-    o.ref = tree_find_hashed(a, o.path, <uint32_t>o.path_size, o.hash)
+    o.ref = tree_find(a, o.path, <uint32_t>o.path_size)
     if o.ref == 0:                                  # what is in the tree has a path that is valid
         return ERR_NO_NODE if path_is_valid(o.path, o.path_size, False) else ERR_BAD_ARGUMENTS
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, perm, who):

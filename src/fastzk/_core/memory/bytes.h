@@ -162,4 +162,8 @@ static inline void hash_both(const char *one, const char *other, size_t size, ui
     hashes[1] = hash_end(b, other, size);
 }
 
+/* A hash of those as a table needs it.  Their last step is a single product: of names that count up its lower bits are uneven, and
+ * with some beginnings chains would be three times as long. */
+static inline uint64_t hash_even(uint64_t hash) { return mix64(hash, 0x9e3779b97f4a7c15ull); }
+
 #endif

@@ -36,7 +36,7 @@ typedef uint32_t ref_t; /* an offset in the arena, in granules; 0 = none */
 
 #define GRANULE 8u
 #define ARENA_MAGIC 0x31616e6572417a46ull /* "FzArena1" */
-#define ARENA_VERSION 9u
+#define ARENA_VERSION 10u
 #define PAGE 4096u
 #define SIZE_CLASSES 128u
 #define ACL_SEGMENT 512u

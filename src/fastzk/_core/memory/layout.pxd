@@ -259,4 +259,5 @@ cdef extern from "bytes.h" nogil:
     uint64_t hash_begin(size_t size, uint64_t seed)
     uint64_t hash_more(uint64_t hash, const char *at, size_t size)
     uint64_t hash_end(uint64_t hash, const char *at, size_t size)
+    uint64_t hash_even(uint64_t hash)
     uint64_t mix64(uint64_t a, uint64_t b)

@@ -9,7 +9,7 @@ Rule: ahead_chains() believes what it reads, and is the writer's alone."""
 from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
 from fastzk._core.memory.layout cimport load_be32, ref_t, znode_t
-from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, path_hash, tag_of
+from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, index_hash, tag_of
 from libc.stdint cimport int32_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
@@ -111,16 +111,16 @@ cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
     cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
-    cdef uint64_t hash
+    cdef uint32_t hash
     cdef const znode_t *znode
     cdef const char *data
     cdef int i, _step, left = 0
     if level >= 32:
         return
     for i in range(count):
-        hash = path_hash(wanted[i].path, wanted[i].size)
+        hash = index_hash(wanted[i].path, wanted[i].size)
         wanted[i].tag = tag_of(hash)
-        buckets[i] = index + min(bucket_of(level, split, <uint32_t>hash), a.index_capacity - 1)
+        buckets[i] = index + min(bucket_of(level, split, hash), a.index_capacity - 1)
         prefetch(buckets[i])
     for i in range(count):
         wanted[left] = wanted[i]

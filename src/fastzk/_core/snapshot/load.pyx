@@ -42,7 +42,8 @@ from fastzk._core.snapshot.records cimport (
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
 from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, is_session_id, names_begin, path_hash, tag_of
+from fastzk._core.tree.znode cimport (
+    ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, index_hash, is_session_id, names_begin, path_hash, tag_of)
 from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -404,7 +405,7 @@ cdef class SnapshotLoader:
         """The rest: data, child list, owner, the counters; the index comes with the chunk's end."""
         cdef arena_t *a = self.a
         cdef arena_header_t *header = arena_change_header(a)
-        cdef uint64_t hash = path_hash(znode.path, znode.path_size)
+        cdef uint32_t hash = index_hash(znode.path, znode.path_size)
         cdef fresh_t fresh
         if not data_store(a, data, znode.data_size, &znode.data):
             return ARENA_IS_FULL
@@ -422,10 +423,10 @@ cdef class SnapshotLoader:
         header.data_bytes += znode.path_size
         header.znode_count += 1
         self.made += 1
-        digest_put(a, znode, hash, True)
+        digest_put(a, znode, path_hash(znode.path, znode.path_size), True)
         znode.hash_tag = tag_of(hash)
         fresh.ref = ref
-        fresh.bucket = <uint32_t>bucket_of(header.index_level, header.index_split, <uint32_t>hash)
+        fresh.bucket = <uint32_t>bucket_of(header.index_level, header.index_split, hash)
         buffer_append(&self.fresh, &fresh, sizeof(fresh))
         return NULL
 

@@ -14,7 +14,7 @@ from fastzk._core.memory.arena cimport (
     highest_bit,
     peek32,
 )
-from fastzk._core.memory.layout cimport ACL_SEGMENT, FZ_ASSERT, acl_t, arena_header_t, hash_bytes, ref_t
+from fastzk._core.memory.layout cimport ACL_SEGMENT, FZ_ASSERT, acl_t, arena_header_t, hash_bytes, hash_even, ref_t
 from fastzk._core.tree.znode cimport ACL_HEAD, PATH_SEED
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
@@ -31,7 +31,7 @@ cdef inline ref_t *bucket_at(arena_t *a, uint64_t bucket) noexcept nogil:
 
 cdef inline uint64_t bucket_of(arena_t *a, uint32_t hash) noexcept nogil:
     cdef uint64_t half = <uint64_t>1 << highest_bit(a.header.acl_buckets)
-    cdef uint64_t bucket = hash & (2 * half - 1)
+    cdef uint64_t bucket = hash_even(hash) & (2 * half - 1)
     return bucket if bucket < a.header.acl_buckets else bucket - half
 
 

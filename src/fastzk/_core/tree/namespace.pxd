@@ -27,10 +27,10 @@ cdef enum:
 # The znode above a path that has a slash, or 0.
 cdef ref_t tree_parent(arena_t *a, const char *path, uint32_t path_size) noexcept nogil
 # Judges a create, and makes the new znode's path: when it is sequential, ten digits of the parent's child counter are
-# appended.  `made` (room for path_size + 11 bytes) receives it, made_size its size, made_hash its path_hash().
+# appended.  `made` (room for path_size + 11 bytes) receives it, made_size its size, made_hash its index_hash().
 # Errors: NoChildrenForEphemerals, NodeExists; BadArguments for a path without a name, or sizes above the limits.
 cdef int tree_judge_create(arena_t *a, ref_t parent, const char *path, uint32_t path_size, uint32_t data_size,
-                           bint is_sequential, char *made, uint32_t *made_size, uint64_t *made_hash) noexcept nogil
+                           bint is_sequential, char *made, uint32_t *made_size, uint32_t *made_hash) noexcept nogil
 # Errors: BadVersion, NotEmpty; BadArguments for the root.  version -1 is any.
 cdef int tree_judge_delete(arena_t *a, ref_t ref, int32_t version) noexcept nogil
 
@@ -39,9 +39,9 @@ cdef int tree_judge_delete(arena_t *a, ref_t ref, int32_t version) noexcept nogi
 # caller still has.  Errors: SessionExpired (no such owner), SystemError when the arena is full.
 cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_size, const char *data, uint32_t data_size,
                      ref_t acl, uint64_t owner, uint64_t zxid, int64_t time_ms, ref_t *ref) noexcept nogil
-# The same for who knows path_hash() of the parent's path and of the new one.
+# The same for who knows path_hash() of the parent's path and index_hash() of the new one.
 cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, const char *made, uint32_t made_size,
-                            uint64_t made_hash, const char *data, uint32_t data_size, ref_t acl, uint64_t owner, uint64_t zxid,
+                            uint32_t made_hash, const char *data, uint32_t data_size, ref_t acl, uint64_t owner, uint64_t zxid,
                             int64_t time_ms, ref_t *ref) noexcept nogil
 # Deletes a znode that tree_judge_delete let pass.
 cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil
@@ -56,8 +56,6 @@ cdef void tree_set_acl(arena_t *a, ref_t ref, ref_t acl) noexcept nogil
 
 # Finds a znode (its ref, or 0), in O(1).  Both for readers and the writer.
 cdef ref_t tree_find(arena_t *a, const char *path, uint32_t path_size) noexcept nogil
-# The same for who needs the path's path_hash(), too.
-cdef ref_t tree_find_hashed(arena_t *a, const char *path, uint32_t path_size, uint64_t hash) noexcept nogil
 # The znode at ref with its whole path inside the heap, or NULL.
 cdef const znode_t *tree_see(arena_t *a, ref_t ref) noexcept nogil
 # Appends the 68 bytes of a Stat as a client sees it.

@@ -70,7 +70,8 @@ from fastzk._core.memory.layout cimport (
 from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, data_free, data_store, large_copy
 from fastzk._core.tree.session_table cimport session_disown, session_find, session_own
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, TAG_SHIFT, ZNODE_HEAD, bucket_of, is_session_id, path_hash, tag_of
+from fastzk._core.tree.znode cimport (
+    ACL_HEAD, LIST_HEAD, TAG_SHIFT, ZNODE_HEAD, bucket_of, index_hash, is_session_id, path_hash, tag_of)
 from libc.stdint cimport int32_t, int64_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -107,7 +108,7 @@ cdef ref_t tree_parent(arena_t *a, const char *path, uint32_t path_size) noexcep
 
 
 cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint32_t path_size, uint32_t data_size,
-                           bint is_sequential, char *made, uint32_t *made_size, uint64_t *made_hash) noexcept nogil:
+                           bint is_sequential, char *made, uint32_t *made_size, uint32_t *made_hash) noexcept nogil:
     cdef const znode_t *parent = <const znode_t *>arena_own(a, parent_ref)
     cdef uint32_t size = path_size
     if path_size > PATH_SIZE_MAX or (data_size != NULL_DATA and data_size > DATA_SIZE_MAX):
@@ -121,19 +122,19 @@ cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint3
     if path[size - 1] == c"/":
         return ERR_BAD_ARGUMENTS
     made_size[0] = size
-    made_hash[0] = path_hash(path, size)
+    made_hash[0] = index_hash(path, size)
     return ERR_NODE_EXISTS if find(a, path, size, made_hash[0]) else ERR_OK
 
 
 cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_size, const char *data, uint32_t data_size,
                      ref_t acl, uint64_t owner, uint64_t zxid, int64_t time_ms, ref_t *ref_made) noexcept nogil:
     cdef const znode_t *above = <const znode_t *>arena_own(a, parent)
-    return tree_create_hashed(a, parent, path_hash(above.path, above.path_size), made, made_size, path_hash(made, made_size), data,
+    return tree_create_hashed(a, parent, path_hash(above.path, above.path_size), made, made_size, index_hash(made, made_size), data,
                               data_size, acl, owner, zxid, time_ms, ref_made)
 
 
 cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, const char *made, uint32_t made_size,
-                            uint64_t made_hash, const char *data, uint32_t data_size, ref_t acl, uint64_t owner, uint64_t zxid,
+                            uint32_t made_hash, const char *data, uint32_t data_size, ref_t acl, uint64_t owner, uint64_t zxid,
                             int64_t time_ms, ref_t *ref_made) noexcept nogil:
     cdef ref_t session = 0
     cdef ref_t data_ref = 0
@@ -171,19 +172,20 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
         znode.ephemeral_owner = owner
         arena_change_header(a).reapable_count += 1
     insert(a, ref, znode, made_hash)
+    digest_put(a, znode, path_hash(made, made_size), True)
     add_child(a, parent, parent_hash, ref, znode, zxid)
     digest_check(a, zxid)
     ref_made[0] = ref
     return ERR_OK
 
 
-cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint64_t hash) noexcept nogil:
+cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint32_t hash) noexcept nogil:
     """Counts a znode whose fields are complete, and puts it into the index."""
     cdef arena_header_t *header = arena_change_header(a)
     cdef uint64_t load_max = 1 if a.pin == NULL else LOAD_PINNED_MAX
     cdef ref_t *bucket
     cdef int _i
-    bucket = arena_change_bucket(a, bucket_of(header.index_level, header.index_split, <uint32_t>hash))
+    bucket = arena_change_bucket(a, bucket_of(header.index_level, header.index_split, hash))
     znode.hash_tag = tag_of(hash)
     znode.hash_next = bucket[0]
     bucket[0] = ref
@@ -191,7 +193,6 @@ cdef void insert(arena_t *a, ref_t ref, znode_t *znode, uint64_t hash) noexcept 
     header.data_bytes += znode.path_size
     if znode.data:
         header.data_bytes += znode.data_size
-    digest_put(a, znode, hash, True)
     for _i in range(2):
         if header.znode_count > load_max * ((<uint64_t>1 << header.index_level) + header.index_split):
             split_bucket(a)
@@ -299,9 +300,8 @@ cdef int tree_judge_delete(arena_t *a, ref_t ref, int32_t version) noexcept nogi
 cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
     cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
     cdef arena_header_t *header = arena_change_header(a)
-    cdef uint64_t hash = path_hash(znode.path, znode.path_size)
-    digest_take(a, znode, hash, True)
-    unlink_bucket(a, ref, znode, <uint32_t>hash)
+    digest_take(a, znode, path_hash(znode.path, znode.path_size), True)
+    unlink_bucket(a, ref, znode, index_hash(znode.path, znode.path_size))
     remove_child(a, znode, zxid)
     if is_session_id(znode.ephemeral_owner):
         session_disown(a, znode)
@@ -405,7 +405,7 @@ cdef void split_bucket(arena_t *a) noexcept nogil:
     ref = end[0][0]
     while ref:
         znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD)
-        hash = <uint64_t>znode.hash_tag << TAG_SHIFT if buckets >> TAG_SHIFT else path_hash(znode.path, znode.path_size)
+        hash = <uint64_t>znode.hash_tag << TAG_SHIFT if buckets >> TAG_SHIFT else index_hash(znode.path, znode.path_size)
         side = 1 if hash & buckets else 0
         end[side][0] = ref
         end[side] = &znode.hash_next
@@ -432,14 +432,10 @@ cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t ha
 # Reading.
 
 cdef ref_t tree_find(arena_t *a, const char *path, uint32_t path_size) noexcept nogil:
-    return find(a, path, path_size, path_hash(path, path_size))
+    return find(a, path, path_size, index_hash(path, path_size))
 
 
-cdef ref_t tree_find_hashed(arena_t *a, const char *path, uint32_t path_size, uint64_t hash) noexcept nogil:
-    return find(a, path, path_size, hash)
-
-
-cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint64_t hash) noexcept nogil:
+cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint32_t hash) noexcept nogil:
     cdef uint64_t sequence = peek64(&a.header.sequence)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
@@ -449,7 +445,7 @@ cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint64_
     cdef ref_t ref
     if level >= 32:
         return 0
-    bucket = bucket_of(level, split, <uint32_t>hash)
+    bucket = bucket_of(level, split, hash)
     if bucket >= a.index_capacity:
         return 0
     ref = peek32(<const ref_t *>(a.base + a.index_offset) + bucket)
@@ -536,7 +532,8 @@ cdef int tree_format(arena_t *a) except -1:
         root.acl = acl_intern(a, everything, <uint32_t>len(everything))
         root.path_size = 1
         root.path[0] = c"/"
-        insert(a, header.root, root, path_hash(root.path, root.path_size))
+        insert(a, header.root, root, index_hash(root.path, root.path_size))
+        digest_put(a, root, path_hash(root.path, root.path_size), True)
         is_done = (
             make_system_znode(a, b"/zookeeper", everything, 0)
             and make_system_znode(a, b"/zookeeper/quota", everything, 0)

@@ -1,7 +1,7 @@
-"""What the modules of the tree share about a znode: the sizes of its parts, its hash, whose ephemeral it is."""
+"""What the modules of the tree share about a znode: the sizes of its parts, its hashes, whose ephemeral it is."""
 
-from fastzk._core.memory.layout cimport hash_bytes
-from libc.stdint cimport uint16_t, uint32_t, uint64_t
+from fastzk._core.memory.layout cimport hash_bytes, hash_even
+from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
 
 cdef extern from *:
@@ -18,12 +18,23 @@ cdef enum:
     TAG_SHIFT = 16              # bits of a hash below its tag
 
 
+# What the digest knows a path by.
 cdef inline uint64_t path_hash(const char *path, uint32_t size) noexcept nogil:
     return hash_bytes(path, size, PATH_SEED)
 
 
-# What a znode keeps of its hash: it tells those of a chain apart, and in a large index where each goes when the chain is split.
-cdef inline uint16_t tag_of(uint64_t hash) noexcept nogil:
+# What the index knows a path by.  Names that differ only in their last two digits get buckets side by side, each its own: such
+# znodes are mostly made, loaded and deleted in a row, and then look at memory that the one before has brought.
+cdef inline uint32_t index_hash(const char *path, uint32_t size) noexcept nogil:
+    cdef uint32_t last
+    if size < 2:
+        return 0
+    last = <uint32_t><uint8_t>path[size - 2] << 8 | <uint8_t>path[size - 1]
+    return <uint32_t>hash_even(hash_bytes(path, size - 2, PATH_SEED ^ (last & 0xf0f0))) + (last >> 4 & 0xf0 | last & 0x0f)
+
+
+# What a znode keeps of that: it tells those of a chain apart, and in a large index where each goes when the chain is split.
+cdef inline uint16_t tag_of(uint32_t hash) noexcept nogil:
     return <uint16_t>(hash >> TAG_SHIFT)
 
 

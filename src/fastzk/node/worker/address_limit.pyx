@@ -3,7 +3,7 @@
 Rule: the hash is seeded, so that nobody can choose addresses (of IPv6 there are enough) that meet in one bucket."""
 
 from fastzk._core.tree.ip_address cimport address_unmap
-from fastzk._core.memory.layout cimport FZ_ASSERT, hash_bytes
+from fastzk._core.memory.layout cimport FZ_ASSERT, hash_bytes, hash_even
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy, memset
@@ -38,7 +38,7 @@ cdef void addresses_free(addresses_t *t) noexcept nogil:
 
 
 cdef inline address_t **bucket_of(addresses_t *t, const char *text, uint32_t size) noexcept nogil:
-    return &t.buckets[hash_bytes(text, size, t.seed) & t.mask]
+    return &t.buckets[hash_even(hash_bytes(text, size, t.seed)) & t.mask]
 
 
 cdef address_t *address_enter(addresses_t *t, const char *text, uint32_t size, uint32_t most) noexcept nogil:

@@ -7,7 +7,7 @@
 Rule: the hash of a path is seeded, so no client can choose paths that meet in one bucket.  Rule: memory that was given
 back is used again for records of the same size and never returned to the system."""
 
-from fastzk._core.memory.layout cimport FZ_ASSERT, hash_bytes
+from fastzk._core.memory.layout cimport FZ_ASSERT, hash_bytes, hash_even
 from fastzk._core.tree.paths cimport PATH_SIZE_MAX
 from libc.stdint cimport uint16_t, uint32_t, uint64_t
 from libc.stdlib cimport calloc, free, malloc, realloc
@@ -82,7 +82,7 @@ cdef uint32_t record_alloc(path_table_t *t, uint32_t size) noexcept nogil:
 
 
 cdef inline uint32_t *path_bucket(const path_table_t *t, const char *path, uint32_t size) noexcept nogil:
-    return &t.buckets[hash_bytes(path, size, t.seed) & t.mask]
+    return &t.buckets[hash_even(hash_bytes(path, size, t.seed)) & t.mask]
 
 
 cdef uint32_t path_find(const path_table_t *t, const char *path, uint32_t size) noexcept nogil:
