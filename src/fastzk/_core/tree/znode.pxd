@@ -24,7 +24,7 @@ cdef inline uint64_t path_hash(const char *path, uint32_t size) noexcept nogil:
 
 
 # What the index knows a path by.  Names that differ only in their last two digits get buckets side by side, each its own: such
-# znodes are mostly made, loaded and deleted in a row, and then look at memory that the one before has brought.
+# znodes are mostly made and deleted in a row, and then look at memory that the one before has brought.
 cdef inline uint32_t index_hash(const char *path, uint32_t size) noexcept nogil:
     cdef uint32_t last
     if size < 2:
