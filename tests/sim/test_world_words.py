@@ -51,6 +51,32 @@ def test_if_it_is_alone_afterwards_it_says_that_too(log: pytest.LogCaptureFixtur
     assert "waits for a leader" in second
 
 
+def restart_unheard(world: Calm, unheard_s: float) -> Host:
+    """A follower comes back after a while, and its leader reaches it before it reaches its leader."""
+    host = world.followers()[0]
+    host.ended = "by its operator"
+    host.leave()
+    world.run_for(10)
+    world.block(host.node_id, world.leader_host().node_id, int(unheard_s * 1_000_000))
+    host.ended = None
+    host.start()
+    world.run_for(5)
+    return host
+
+
+def test_the_silence_of_a_node_that_was_down_is_not_blamed_on_the_network(log: pytest.LogCaptureFixture) -> None:
+    host = restart_unheard(Calm(), 1.2)
+    assert is_serving(host)
+    assert said_by(host, log) == []
+
+
+def test_but_it_is_if_it_lasts(log: pytest.LogCaptureFixture) -> None:
+    host = restart_unheard(Calm(), 600)
+    assert not is_serving(host)
+    (line,) = said_by(host, log)
+    assert "is not heard by it" in line
+
+
 def test_a_leader_that_is_gone_is_not_said_to_be_heard(log: pytest.LogCaptureFixture) -> None:
     world = Calm()
     leader, (mute, other) = world.leader_host(), world.followers()

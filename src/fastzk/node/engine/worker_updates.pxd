@@ -18,6 +18,7 @@ cdef class WorkerUpdates:
     cdef object _log
     cdef object _workers
     cdef ServingState _serving_state
+    cdef long long _settled_ms
     cdef bint _has_said_alone
     cdef bint _has_said_late
     cdef long long _said_resumed_ms

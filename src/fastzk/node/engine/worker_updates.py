@@ -41,6 +41,8 @@ class WorkerUpdates:
         self._log = log
         self._workers = workers
         self._serving_state = ServingState(config.leaderless_ms_max, now_ms)
+        # Until then a leader that has not heard this node for too long speaks of the time in which it was down.
+        self._settled_ms = now_ms + config.leaderless_ms_max
         self._has_said_alone = False
         self._has_said_late = False
         self._said_resumed_ms = 0
@@ -129,7 +131,7 @@ class WorkerUpdates:
             # Who decides alone has nobody to hear from after it slept.
             standing.on_message(now_ms + ECHO_MS)
             standing.update(now_ms, True, self._machine.applied_index, is_epoch_applied)
-        if standing.is_alone != self._has_said_alone and not self._say_stop(now_ms):
+        if standing.is_alone != self._has_said_alone and now_ms > self._settled_ms and not self._say_stop(now_ms):
             self._say_alone(leader_id)
         if standing.is_late != self._has_said_late:
             self._say_late(now_ms)
