@@ -82,10 +82,6 @@ class LogMachine(RuleBasedStateMachine):
     def deliver(self, bytes_max: int) -> None:
         self.delivered.extend(self.log.take_committed(bytes_max))
 
-    @rule()
-    def forget_delivered(self) -> None:
-        self.log.forget_delivered()
-
     @rule(bytes_max=st.sampled_from([0, 400]), index=st.integers(0, 60))
     def forget_spare(self, bytes_max: int, index: int) -> None:
         self.log.forget_spare(bytes_max, index)

@@ -9,12 +9,11 @@ import os
 import subprocess
 import sys
 from collections import Counter
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from support.world.draw import HARDSHIPS, Draw, only
+from support.world.draw import HARDSHIPS, only
 from support.world.world import Simulation
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -41,19 +40,6 @@ def test_no_seed_breaks_a_promise(first: int) -> None:
         simulation = Simulation(seed, events=EVENTS)
         simulation.run()
         assert simulation.events >= EVENTS or simulation.is_out_of_time, f"seed {seed} has only {simulation.events} events"
-        assert simulation.judge.last_index > 0, f"seed {seed} commits nothing and so shows nothing"
-
-
-def keep_nothing_spare(draw: Draw) -> None:
-    """No world writes the megabyte that a real node keeps."""
-    draw.peer_limits = replace(draw.peer_limits, window_bytes_max=64 << 20, window_spare_bytes_max=0)
-
-
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.thorough)])
-def test_nor_where_only_a_leader_keeps_in_memory_what_others_lack(seeds: range) -> None:
-    for seed in seeds:
-        simulation = Simulation(seed, events=EVENTS, change=keep_nothing_spare)
-        simulation.run()
         assert simulation.judge.last_index > 0, f"seed {seed} commits nothing and so shows nothing"
 
 

@@ -369,7 +369,24 @@ def test_only_the_leader_keeps_in_memory_what_a_follower_lacks_and_only_so_long(
     for command in ("mend", "tick 1", "stabilize"):
         story.run(command)
     assert story.disks[3].ranges() == story.disks[1].ranges()
-    assert let_go(2) == 1, "the leader"
+    holders = sys.getrefcount(lacked)
+    story.run("tick 1")
+    assert holders - sys.getrefcount(lacked) == 1, "the leader, though nobody writes"
+
+
+def test_a_long_window_is_forgotten_in_pieces() -> None:
+    story = script("nodes 3 window_spare_bytes_max=0", "elect 1", "stabilize", "cut 3")
+    first_index = story.disks[1].last_index + 1
+    for _ in range(10_000):
+        story.run("propose 1 1 some")
+    for command in ("stabilize", "mend", "tick 1", "stabilize"):
+        story.run(command)
+    assert story.disks[3].ranges() == story.disks[1].ranges()
+    ends = [story.disks[1].read(index, 1)[0] for index in (first_index, story.disks[1].last_index)]
+    for let_go in ([1, 0], [0, 1]):
+        before = [*map(sys.getrefcount, ends)]
+        story.run("tick 1")
+        assert [had - has for had, has in zip(before, [*map(sys.getrefcount, ends)], strict=True)] == let_go
 
 
 @pytest.mark.parametrize("count", [1, 3])

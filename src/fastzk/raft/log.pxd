@@ -53,8 +53,6 @@ cdef class RaftLog:
     @cython.locals(first=Range, entries=Range, count=Py_ssize_t)
     cpdef tuple take_committed(self, long long bytes_max)
 
-    @cython.locals(entries=Range, keep=Py_ssize_t)
-    cdef _forget(self, long long edge)
     cpdef forget_spare(self, long long bytes_max, long long index)
 
     @cython.locals(entries=Range, count=Py_ssize_t, target="long long")

@@ -25,7 +25,7 @@ from fastzk.raft.messages import COUNTER_BITS, Range
 
 # What a range costs beside its payload, so that many small ones are limited too.
 RANGE_BYTES_OVERHEAD = 128
-# A full window forgets one of so many parts; and so many ranges at most, which takes a millisecond.
+# A full window forgets one of so many parts; and so many ranges at most, so that no turn is long.
 EVICTED_PART, EVICTED_MAX = 64, 8192
 
 
@@ -280,13 +280,6 @@ class RaftLog:
         assert edge <= self.delivered_index, f"the log begins behind {edge}, and {self.delivered_index} is delivered"
         while self._memberships and self._memberships[0][0] <= edge:
             self._base = self._memberships.pop(0)
-        self._forget(edge)
-
-    def forget_delivered(self) -> None:
-        """Nobody is to be sent anything: the window keeps only what is still to be synced or applied."""
-        self._forget(min(self.delivered_index, self.synced_index))
-
-    def _forget(self, edge: int) -> None:
         keep = bisect_right(self._firsts, edge)
         for entries in self._window[:keep]:
             self._window_bytes -= len(entries.payload) + RANGE_BYTES_OVERHEAD

@@ -35,8 +35,7 @@ cdef class Peer(Elector):
     cpdef propose(self, long long count, payload)
     cdef Leader _proposing(self, long long count)
     cdef Leader _leading(self)
-
-    @cython.locals(spare_index="long long")
+    cdef _forget_spare(self, long long bytes_max)
     cpdef synced(self, long long last_index, long long epoch, long long generation, bint is_told=*)
     cpdef append_reply_t reply_ahead(self)
     cpdef synced_t synced_ahead(self, node_id)

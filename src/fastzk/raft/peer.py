@@ -202,14 +202,17 @@ class Peer(Elector):
     def tick(self) -> None:
         """One unit of time has passed."""
         self._is_stirred = True
+        self._forget_spare(self._limits.window_spare_bytes_max if len(self.membership.ids) > 1 else 0)
         if self._leader is not None:
-            if len(self.membership.ids) == 1:
-                self._log.forget_delivered()
             if not self._leader.tick(self._election_ticks, self._heartbeat_ticks):
                 # Who still hears it learns from its asking that it leads no more.
                 self._look_for_leader()
             return
         self._tick_without_lead()
+
+    def _forget_spare(self, bytes_max: int) -> None:
+        """Only a leader keeps more than that in memory: what another node lacks."""
+        self._log.forget_spare(bytes_max, self._log.last_index if self._leader is None else self._leader.least_matched())
 
     def step(self, message: Message) -> None:
         """Takes a message of another node.  Raises ProtocolError, and changes nothing, if no correct node sends it."""
@@ -332,8 +335,7 @@ class Peer(Elector):
         self._is_stirred = True
         if not self._log.synced(last_index, epoch, generation):
             return
-        spare_index = last_index if self._leader is None else self._leader.least_matched()
-        self._log.forget_spare(self._limits.window_spare_bytes_max, spare_index)
+        self._forget_spare(self._limits.window_spare_bytes_max)
         if self._leader is None:
             self._follower.is_reply_due |= not is_told
             self._follower.maybe_commit(self.epoch)

@@ -314,7 +314,7 @@ def _maybe(random: Random, low: float, high: float, chance: float = 0.5) -> floa
 
 def _draw_limits(random: Random) -> Limits:
     """Of the consensus: absurdly small, or as in real nodes."""
-    return Limits(
+    drawn = Limits(
         window_bytes_max=random.choice((0, 2_000, 64 << 20)),
         append_bytes_max=random.choice((1, 600, 1 << 20)),
         probe_bytes_max=random.choice((1, 400, 1 << 16)),
@@ -324,6 +324,8 @@ def _draw_limits(random: Random) -> Limits:
         apply_bytes_max=random.choice((1, 1_000, 16 << 20)),
         counter_max=random.choice((60, 300, (1 << 32) - (1 << 16))),
     )
+    # No world writes the megabyte that a real node keeps.  A draw of its own would make other worlds of all seeds.
+    return replace(drawn, window_spare_bytes_max=drawn.append_bytes_max)
 
 
 def _draw_faults(drawn: Draw, random: Random) -> None:
