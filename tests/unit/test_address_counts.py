@@ -2,9 +2,12 @@
 
 Method: several workers' tallies over the same memory."""
 
+import mmap
+
 import pytest
 
 from fastzk.node.worker.address_counts import Tally, tally_bytes
+from fastzk.storage._pages import resident
 
 
 def shared(places: int) -> tuple[memoryview, list[Tally]]:
@@ -43,4 +46,11 @@ def test_ten_thousand_addresses_are_apart_and_leave_nothing() -> None:
     assert sum(two.total(address, 0) != 1 + number % 60 for number, address in enumerate(addresses)) < 100, "whose set is full"
     for address in addresses:
         one.total(address, 0)
-    assert not any(memory[1:])
+    assert not any(memory[1:-2])
+
+
+def test_a_new_place_takes_no_memory() -> None:
+    region = mmap.mmap(-1, tally_bytes(2))
+    region.madvise(mmap.MADV_NOHUGEPAGE)
+    Tally().share(memoryview(region).cast("Q"), 1)
+    assert resident(region) <= 2

@@ -18,7 +18,8 @@ Resolver = Callable[[str, int], list[Place]]
 
 def resolve(host: str, port: int, flags: int = 0) -> list[Place]:
     """All places of a host, each once.  Raises OSError, and UnicodeError for a name that is none."""
-    found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=flags)
+    name = host.encode() if host.isascii() else host  # for any str Python loads the tables of IDNA, and keeps them
+    found = socket.getaddrinfo(name, port, type=socket.SOCK_STREAM, flags=flags)
     return list(dict.fromkeys((int(family), place) for family, _, _, _, place in found))
 
 

@@ -12,8 +12,6 @@ ACLs tell what that is worth.  Only the operator's own digest is compared, in co
 from __future__ import annotations
 
 import base64
-import hashlib
-import hmac
 import logging
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -21,6 +19,7 @@ from dataclasses import dataclass
 from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.errors import ErrorCode
+from fastzk.node.security.hashes import compare_digest, hasher
 from fastzk.node.security.sasl import NONCE_BYTES, DigestServer, SaslFailed
 from fastzk.wire.jute import BUFFER, INT, RecordError, decode_fields
 
@@ -57,7 +56,7 @@ class Credentials:
             super_digest = {user: digest} if colon else {}
         self._super_digests = super_digest
         self._users = users
-        self._algorithm = algorithm
+        self._hash = hasher(algorithm)
         self._super_users = super_users
         # Who must come in over SASL is told so when that fails, as ZooKeeper does.
         self._sasl_error = ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH if "sasl" in demanded_schemes else ErrorCode.AUTH_FAILED
@@ -86,10 +85,10 @@ class Credentials:
             return Verdict(ErrorCode.OK)
         if scheme != b"digest" or secret is None:
             return Verdict(ErrorCode.AUTH_FAILED)
-        digest = digest_of(secret.decode(errors="replace"), self._algorithm)
+        digest = _digest(secret.decode(errors="replace"), self._hash)
         user, _, said = digest.partition(":")
         expected = self._super_digests.get(user)
-        is_super = expected is not None and hmac.compare_digest(said, expected)
+        is_super = expected is not None and compare_digest(said, expected)
         return Verdict(ErrorCode.OK, (Id("digest", digest), *_super(is_super)))
 
     def _sasl(self, connection: int, body: bytes) -> Verdict:
@@ -137,7 +136,9 @@ def _super(is_super: bool) -> tuple[Id, ...]:
 
 def digest_of(user_and_password: str, algorithm: str = "SHA1") -> str:
     """What ACLs know a `user:password` by.  algorithm: one of config.DIGEST_ALGORITHMS."""
+    return _digest(user_and_password, hasher(algorithm))
+
+
+def _digest(user_and_password: str, hash_of: Callable[[bytes], bytes]) -> str:
     user = user_and_password.partition(":")[0]
-    name = algorithm.lower().replace("sha-", "sha").replace("-", "_")  # as hashlib calls it
-    digest = hashlib.new(name, user_and_password.encode(), usedforsecurity=False).digest()
-    return f"{user}:{base64.b64encode(digest).decode()}"
+    return f"{user}:{base64.b64encode(hash_of(user_and_password.encode())).decode()}"

@@ -13,9 +13,9 @@ nothing else."""
 
 from __future__ import annotations
 
-import hashlib
-import hmac
 from collections.abc import Mapping
+
+from fastzk.node.security.hashes import compare_digest, hasher
 
 REALM = "zk-sasl-md5"
 DIGEST_URI = "zookeeper/zk-sasl-md5"
@@ -24,6 +24,8 @@ NONCE_BYTES = 30
 RESPONSE_BYTES_MAX = 4096
 
 _NO_PASSWORD = "\0"  # no password of the file is this: its lines are printable
+
+_md5 = hasher("MD5")
 
 
 class SaslFailed(Exception):  # noqa: N818 - RFC 4422 speaks of failure
@@ -60,7 +62,7 @@ class DigestServer:
             secret = secret_of(user, _NO_PASSWORD if password is None else password, encoding)
             if secret is None:
                 continue
-            if hmac.compare_digest(response_of(secret, said, "AUTHENTICATE:").encode(), response.encode()):
+            if compare_digest(response_of(secret, said, "AUTHENTICATE:").encode(), response.encode()):
                 is_right, reply = True, b"rspauth=" + response_of(secret, said, ":").encode()
         if not is_right or password is None:
             raise SaslFailed(f"user {user!r} is not there or gave a wrong password")
@@ -123,7 +125,3 @@ def response_of(secret: bytes, said: Mapping[str, str], verb: str) -> str:
     first = _md5(secret + session.encode()).hex()
     second = _md5((verb + said["digest-uri"]).encode()).hex()
     return _md5(f"{first}:{said['nonce']}:{said['nc']}:{said['cnonce']}:auth:{second}".encode()).hex()
-
-
-def _md5(data: bytes) -> bytes:
-    return hashlib.md5(data, usedforsecurity=False).digest()

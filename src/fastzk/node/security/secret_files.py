@@ -99,7 +99,7 @@ def read_super_digest(path: str, environment: Mapping[str, str], algorithm: str 
     digests = [_PROPERTY.sub("", line, count=1) for line in lines]
     if not path and not digests:
         return ""
-    from fastzk.node.security.credentials import digest_of  # with OpenSSL, whose 3 MB an engine can do without
+    from fastzk.node.security.credentials import digest_of  # an engine has no use for it
 
     example = digest_of("super:admin", algorithm)
     if not (len(digests) == 1 and _has_form(digests[0], example)):

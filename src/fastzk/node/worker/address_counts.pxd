@@ -1,6 +1,7 @@
 """How many connections each address has at all workers of a node: each tells the others its own count, in memory that they share.
 
-    seed | 56 bytes | place 0: sets | place 1: sets | ...       one place for each worker
+    seed | 56 bytes | place 0: sets | place 1: sets | ... | used       one place for each worker
+    used            a word for each place: whether a worker has been there
     set             a cache line of 8 words: 48 bits of an address's hash, 16 of its count; 0 = free
 
 Rule: a place is written by its worker only, a word at a time; so there is no lock, and what a dead worker has left is cleared by

@@ -11,23 +11,26 @@ HEAD_WORDS = SET_WORDS
 
 
 def tally_bytes(places: int) -> int:
-    return 8 * (HEAD_WORDS + places * PLACE_WORDS)
+    return 8 * (HEAD_WORDS + places * (PLACE_WORDS + 1))
 
 
 cdef class Tally:
 
     def share(self, uint64_t[::1] memory not None, place: int) -> None:
+        cdef uint64_t *is_used
         cdef Py_ssize_t i
-        places = (memory.shape[0] - HEAD_WORDS) // PLACE_WORDS
+        places = (memory.shape[0] - HEAD_WORDS) // (PLACE_WORDS + 1)
         if not 0 <= place < places:
             raise ValueError(f"no place {place} of {places}")
         self._memory = memory
         self.seed = memory[0]
         self.first = &memory[<Py_ssize_t>HEAD_WORDS]
         self.place, self.places = place, places
-        for i in range(PLACE_WORDS):
-            if self.first[self.place * PLACE_WORDS + i]:        # so that untouched pages stay so
-                self.first[self.place * PLACE_WORDS + i] = 0
+        is_used = &self.first[self.places * PLACE_WORDS + self.place]
+        if is_used[0]:              # even to read a page of shared memory takes one
+            for i in range(PLACE_WORDS):
+                poke64(&self.first[self.place * PLACE_WORDS + i], 0)
+        is_used[0] = True
 
     cdef uint64_t tell(self, const char *address, uint32_t size, uint32_t count) noexcept nogil:
         cdef uint64_t total = count
