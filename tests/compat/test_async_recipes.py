@@ -414,6 +414,19 @@ def test_members_and_services(tell: Tell) -> None:
     tell(story)
 
 
+def test_a_configuration_that_has_no_values_yet_is_told_once(tell: Tell) -> None:
+    async def story(client: AsyncClient) -> None:
+        config = Configuration(client, "/config")
+        told = config.watch()
+        assert (await anext(told)).version == 0
+        await client.create("/config")
+        following = asyncio.ensure_future(anext(told))
+        await asyncio.wait([following], timeout=0.1)
+        assert await config.update(port=1) == await following
+
+    tell(story)
+
+
 def test_who_waits_is_told_of_the_end(native_hosts: tuple[str, str], clients: Clients) -> None:
     async def story() -> None:
         client = AsyncClient(native_hosts[0])

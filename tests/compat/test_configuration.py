@@ -30,10 +30,7 @@ def test_values_keep_their_types_and_change_together(clients: Clients) -> None:
     first = ours.write(values, 0)
     assert (first.version, first.values) == (1, values)
     assert first.written_at == clients[0].get("/app/config")[1].last_modified
-    heard = told.get(timeout=WAIT_S)
-    while not heard.version:  # the znode is there a moment before its values
-        heard = told.get(timeout=WAIT_S)
-    assert heard == first == ours.read()
+    assert told.get(timeout=WAIT_S) == first == ours.read()
     assert json.loads(clients[0].get("/app/config")[0]) == values, "any program can read them"
     with pytest.raises(BadVersionError, match="/app/config has changed since version 0 was read"):
         theirs.write({}, 0)
@@ -42,6 +39,19 @@ def test_values_keep_their_types_and_change_together(clients: Clients) -> None:
     assert ours.read() == first
     assert ours.update(lambda values: None) == first
     watch.stop()
+
+
+def test_a_znode_that_has_no_values_yet_is_no_change(clients: Clients) -> None:
+    config = Configuration(clients[0], "/config")
+    told: queue.Queue[Settings] = queue.Queue()
+    config.watch(told.put)
+    for _ in range(2):
+        assert told.get(timeout=WAIT_S) == Settings(0, {}, 0.0)
+        clients[0].create("/config")
+        with pytest.raises(queue.Empty):
+            told.get(timeout=0.1)
+        assert config.update(port=1) == told.get(timeout=WAIT_S)
+        clients[0].delete("/config", recursive=True)
 
 
 def test_of_changes_at_the_same_time_none_is_lost(clients: Clients, run: Callable[..., Future[object]]) -> None:

@@ -47,6 +47,18 @@ class Settings(NamedTuple):
     written_at: float  # seconds since 1970; 0 when nothing was written yet
 
 
+class Told:
+    """What one watcher knows.  The znode is there a moment before its first values, and that is no change."""
+
+    def __init__(self) -> None:
+        self._is_empty = False
+
+    def take(self, settings: Settings) -> bool:
+        """Whether these are news."""
+        was_empty, self._is_empty = self._is_empty, not (settings.version or settings.values)
+        return not (was_empty and self._is_empty)
+
+
 def _mappings_in(value: Any) -> Iterator[dict[str, Any]]:
     """All in what JSON can say."""
     if isinstance(value, dict):
@@ -152,10 +164,11 @@ class Configuration:
 
         Raises what read() does, and TypeError for an async function."""
         check_function(function, "function")
-        return DataWatch(self.client, self.path, partial(self._tell, function))
+        return DataWatch(self.client, self.path, partial(self._tell, function, Told()))
 
-    def _tell(self, function: Callable[[Settings], object], data: bytes | None, stat: ZnodeStat | None) -> object:
-        return function(self.settings_of(data, stat))
+    def _tell(self, function: Callable[[Settings], object], told: Told, data: bytes | None, stat: ZnodeStat | None) -> object:
+        settings = self.settings_of(data, stat)
+        return function(settings) if told.take(settings) else None
 
     def settings_of(self, data: bytes | None, stat: ZnodeStat | None) -> Settings:
         """What the znode says.  Raises ValueError when it holds something else."""

@@ -7,6 +7,7 @@ from fastzk import recipes
 from fastzk.client.aio import AsyncClient
 from fastzk.recipes.aio.recipe import Recipe, awaited, check_client, go, keep, single
 from fastzk.recipes.aio.states import DataWatch
+from fastzk.recipes.configuration import Told
 from fastzk.recipes.counter import Number
 
 
@@ -43,5 +44,7 @@ class Configuration(Recipe[recipes.Configuration]):
 
     async def watch(self) -> AsyncIterator[recipes.Settings]:
         """The values, now and after each change; who is slow is told the newest.  Raises as DataWatch and read() do."""
+        told = Told()
         async for data, stat in DataWatch(self.client, self._recipe.path):
-            yield self._recipe.settings_of(data, stat)
+            if told.take(settings := self._recipe.settings_of(data, stat)):
+                yield settings
