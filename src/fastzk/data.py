@@ -145,6 +145,6 @@ def make_digest_acl(
     admin: bool = False,
     all: bool = False,
 ) -> ACL:
-    """An ACL entry for a user of scheme `digest`, from the plain password."""
+    """An ACL entry for a user of scheme `digest`, from the plain password; by SHA1, so for no other --digest-alg."""
     credential = make_digest_acl_credential(username, password)
     return make_acl("digest", credential, read, write, create, delete, admin, all)

@@ -211,12 +211,12 @@ def test_a_server_that_refuses_a_credential_ends_the_client_until_it_is_started_
     states: list[ClientState] = []
     client.add_listener(states.append)
     client.create("/a")
-    with pytest.raises(AuthFailedError):
+    with pytest.raises(AuthFailedError, match="does not accept who we say we are"):
         client.add_auth("nonsense", "x")
     wait_for(lambda: ClientState.LOST in states, WAIT_S, "the listener")
     told = [state for state in states if state is not ClientState.CONNECTED]  # that the client has started may come late
     assert (told, client.client_state) == ([ClientState.LOST], KeeperState.AUTH_FAILED)
-    with pytest.raises(AuthFailedError):
+    with pytest.raises(AuthFailedError, match="does not accept who we say we are"):
         client.get("/a")
     client.auth_data.remove(("nonsense", "x"))
     client.start()

@@ -151,6 +151,7 @@ def test_a_password_in_an_acl_is_not_taken_for_its_hash(client: Client, do: Do) 
     right = make_digest_acl("me", "pw", all=True)
     for line in ("setAcl /a digest:me:pw:cdrwa", "create /b x digest:me:pw:cdrwa"):
         assert f"it is digest:{right.id.id}" in do(line, code=2).replace("\n", "")
+        assert "--digest-alg" in do(line, code=2)
     assert "the servers have hidden the hash" in do("setAcl /a digest:me:x:cdrwa", code=2)
     assert client.exists("/b") is None
     do("setAcl /a world:anyone:cdrwa,digest:me:pw:r")  # who means it may have it, and is told

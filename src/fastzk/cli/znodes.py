@@ -287,7 +287,7 @@ def _typed_acl(text: str) -> list[ACL]:
     plain = [each.id.id for each in entries if each.id.scheme == "digest" and not _DIGEST.fullmatch(each.id.id)]
     if plain:
         user, _, password = plain[0].partition(":")
-        right = f"digest:{make_digest_acl_credential(user, password)}"
+        right = f"digest:{make_digest_acl_credential(user, password)} (SHA1; with another --digest-alg log in, and say auth::cdrwa)"
         # As servers show it to who may not change the ACL.
         hint = "the servers have hidden the hash" if password == "x" else f"for the password that stands there it is {right}"
         told = f"behind digest:{user}: must stand the hash of user and password, or it is nobody; {hint}"

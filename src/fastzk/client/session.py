@@ -45,6 +45,7 @@ from fastzk.wire.jute import RecordError
 if TYPE_CHECKING:
     from fastzk.client.proof import Proof
 
+NOT_ACCEPTED = "the server does not accept who we say we are"
 # Bits of protocolVersion: results are wanted, or kept; we go where we are sent; we were sent here; how large may a request be?
 _REMEMBERS, _FOLLOWS, _SENT, _ASKS = 1, 2, 4, 8
 FAREWELL = b""  # the message that says, either way: this connection is over
@@ -103,7 +104,7 @@ class Session:
         # We may ask for memory: the session is ours from its beginning, so no other client has used the xids that we shall use.
         self._can_repeat = client_id is None
         # What is said to calls that come too late.
-        self._ended_with: Callable[[str], FastzkError] = ConnectionClosedError
+        self._auth_fault = ""  # why a server has refused who we are
         # What is said next while the connection is not open yet, and the exchanges of SASL that are left.
         self._opening: bytes | None = None
         self._proofs: list[Proof] = []
@@ -197,7 +198,7 @@ class Session:
 
     def refusal(self) -> FastzkError:
         """Why no call is taken any more."""
-        return self._ended_with("the client was stopped")
+        return AuthFailedError(self._auth_fault) if self._auth_fault else ConnectionClosedError("the client was stopped")
 
     def tick(self, now: float) -> None:
         """Does what is due."""
@@ -335,7 +336,7 @@ class Session:
     def _on_token(self, header: records.ReplyHeader, record: bytes, now: float) -> None:
         """The server's next word of SASL."""
         if header.err:
-            self._refuse("the server does not accept who we say we are (SASL)")
+            self._refuse(f"{NOT_ACCEPTED} (SASL)")
             return
         try:
             answer = self._proofs[0].answer(records.decode_reply(OpCode.SASL, record, records.REPLY_HEADER_SIZE))
@@ -508,8 +509,8 @@ class Session:
         if header.err:
             error = call.failure(header.err)
             if call.op in (OpCode.AUTH, OpCode.SASL):
-                self._fail(call, AuthFailedError())
-                self._refuse("the server does not accept who we say we are")
+                self._fail(call, AuthFailedError(NOT_ACCEPTED))
+                self._refuse(NOT_ACCEPTED)
                 return
         else:
             try:
@@ -563,7 +564,7 @@ class Session:
         if self.phase is Phase.OVER:
             return
         self.phase, self._sent_to = Phase.OVER, None
-        self._ended_with = error
+        self._auth_fault = reason if state is KeeperState.AUTH_FAILED else ""
         is_closed = state is KeeperState.CLOSED
         for call in self.flow.pending:
             self._fail(call, unanswered.loss_of(call) if is_closed else error(reason))
