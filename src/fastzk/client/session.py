@@ -103,8 +103,8 @@ class Session:
         self._credentials = credentials
         # We may ask for memory: the session is ours from its beginning, so no other client has used the xids that we shall use.
         self._can_repeat = client_id is None
-        # What is said to calls that come too late.
-        self._auth_fault = ""  # why a server has refused who we are
+        # Why a server has refused who we are: calls that come afterwards are told.
+        self._auth_fault = ""
         # What is said next while the connection is not open yet, and the exchanges of SASL that are left.
         self._opening: bytes | None = None
         self._proofs: list[Proof] = []
