@@ -23,7 +23,7 @@ from fastzk._core.apply.blocks cimport entries_walk, entry_see
 from fastzk._core.codes cimport (
     ERR_OK, ERR_SESSION_EXPIRED, ERR_SESSION_MOVED, OPCODE_ADD_WATCH, OPCODE_ATTACH_SESSION, OPCODE_CLOCK, OPCODE_CLOSE_SESSION,
     OPCODE_CONFIG, OPCODE_CREATE_SESSION, OPCODE_DELETE_CONTAINER, OPCODE_EPOCH, OPCODE_MEMBERS, OPCODE_PART, OPCODE_REJOIN,
-    OPCODE_REMOVE_WATCHES, OPCODE_ROOM, OPCODE_RULES, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
+    OPCODE_REMOVE_WATCHES, OPCODE_ROOM, OPCODE_RULES, OPCODE_SET_DATA, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
 from fastzk._core.apply.worker_messages cimport WORKERS_MAX, answer_open, item_close, outbox_of, worker_out_t
 from fastzk._core.memory.layout cimport (
     BLOCK_MAGIC, FZ_ASSERT, ITEM_READ, ITEM_RESULT, RULES_KNOWN, arena_header_t, block_t, buffer_append, buffer_clear, buffer_free,
@@ -168,6 +168,9 @@ cdef class Machine:
         cdef const entry_t *entry
         cdef const char *at
         cdef moment_t now
+        cdef ref_t likely[AHEAD_MAX]
+        cdef uint64_t deleted_count = 0
+        cdef bint is_likely
         cdef uint32_t i
         assert size > <Py_ssize_t>sizeof(block_t), f"a block of {size} bytes"
         assert head.magic == BLOCK_MAGIC and head.size == size, f"{head.size} of {size} bytes"
@@ -183,7 +186,10 @@ cdef class Machine:
             for i in range(head.count):
                 entry = <const entry_t *>at
                 if i % AHEAD_MAX == 0:
-                    ahead_apply(&self.arena.arena, entry, head.count - i)
+                    ahead_apply(&self.arena.arena, entry, head.count - i, likely)
+                    deleted_count = self.arena.arena.deleted_count
+                is_likely = entry.op == OPCODE_SET_DATA and deleted_count == self.arena.arena.deleted_count
+                self.scratch.likely = likely[i % AHEAD_MAX] if is_likely else 0
                 if self.waiting.count:
                     waiting_before(&self.waiting, &self.arena.arena, &self.out, entry)
                 self.apply_entry(entry, &now)

@@ -45,6 +45,7 @@ ctypedef struct scratch_t:
     buffer_t body               # of the reply
     const char *large           # the data, in the arena already, of a write whose bytes are without it; else NULL
     uint64_t soft_breaches      # writes that went beyond a quota that only warns
+    ref_t likely                # of a single setData: a znode of the tree that is likely to be the one it names; else 0
     uint32_t made_hash          # index_hash() of `made`
     uint32_t made_size
     char made[MADE_SIZE_MAX]    # the path that a create makes
@@ -66,6 +67,9 @@ cdef int operation_judge(arena_t *a, operation_t *o, scratch_t *scratch, const c
 # Errors: SystemError when the arena is full.  `reply` may be NULL: nobody waits for it.
 cdef int operation_perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t *scratch, const moment_t *now,
                            uint64_t session_id, buffer_t *reply) noexcept nogil
+# All stages, and the end, of a write that is one operation.
+cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
+                         const moment_t *now) noexcept nogil
 
 # The ends of a write: the arena's, with the session's number moved on; a failure's as a whole; the result with this body.
 cdef void write_end(arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil

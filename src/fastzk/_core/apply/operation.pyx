@@ -34,16 +34,44 @@ from fastzk._core.codes cimport (
     PERM_WRITE,
 )
 from fastzk._core.apply.creates cimport create_is, create_judge, create_perform, create_take
-from fastzk._core.apply.worker_messages cimport outbox_answer, outbox_result
-from fastzk._core.jute cimport jute_bytes, jute_int
-from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, session_t, znode_t
+from fastzk._core.apply.worker_messages cimport outbox_answer, outbox_of, outbox_result
+from fastzk._core.jute cimport jute_bytes, jute_int, jute_over
+from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_clear, session_t, znode_t
 from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent_size
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
 from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.memory.capacity cimport room_is_left
 from fastzk._core.tree.namespace cimport tree_find, tree_judge_delete, tree_set_acl, tree_stat
+from fastzk._core.tree.session_table cimport session_caller
 from fastzk._core.tree.znode cimport path_hash
 from libc.string cimport memcmp
+
+
+cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
+                         const moment_t *now) noexcept nogil:
+    cdef jute_t r = jute_over(entry.body, entry.body_size)
+    cdef caller_t who = session_caller(a, session)
+    cdef buffer_t *reply = NULL
+    cdef operation_t o
+    cdef int err
+    o.op = entry.op
+    operation_take(&r, &o, scratch, &who)
+    if r.failed:
+        return write_fail(a, out, session, entry, now, ERR_MARSHALLING)
+    err = operation_judge(a, &o, scratch, &who)
+    if err:
+        return write_fail(a, out, session, entry, now, err)
+    if outbox_of(out, entry) is not NULL:
+        reply = &scratch.body
+        buffer_clear(reply)
+    arena_write_begin(a)
+    err = operation_perform(a, out, &o, scratch, now, entry.session_id, reply)
+    write_end(a, session, entry, now)
+    if err:
+        outbox_result(out, entry, now.zxid, err)
+    elif reply is not NULL:
+        write_answer(out, entry, now, reply)
+    return err
 
 
 cdef void operation_take(jute_t *r, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
@@ -129,7 +157,7 @@ cdef bint is_own(const char *path, int32_t size) noexcept nogil:
 cdef int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
     cdef const znode_t *znode
     cdef int64_t before
-    cdef int err = find_permitted(a, o, PERM_WRITE, who)
+    cdef int err = find_permitted(a, o, scratch.likely, PERM_WRITE, who)
     if err:
         return err
     znode = <const znode_t *>arena_own(a, o.ref)
@@ -151,7 +179,7 @@ cdef int judge_set_acl(arena_t *a, operation_t *o, const scratch_t *scratch, con
         return ERR_BAD_ARGUMENTS
     if o.acl_err:
         return o.acl_err
-    err = find_permitted(a, o, PERM_ADMIN, who)
+    err = find_permitted(a, o, 0, PERM_ADMIN, who)
     if err:
         return err
     acl_see(a, (<const znode_t *>arena_own(a, o.ref)).acl, &before)
@@ -163,7 +191,7 @@ cdef int judge_set_acl(arena_t *a, operation_t *o, const scratch_t *scratch, con
 
 
 cdef int judge_check(arena_t *a, operation_t *o, const caller_t *who) noexcept nogil:
-    cdef int err = find_permitted(a, o, PERM_READ, who)
+    cdef int err = find_permitted(a, o, 0, PERM_READ, who)
     if err:
         return err
     if o.version != -1 and o.version != (<const znode_t *>arena_own(a, o.ref)).version:
@@ -171,12 +199,17 @@ cdef int judge_check(arena_t *a, operation_t *o, const caller_t *who) noexcept n
     return ERR_OK
 
 
-cdef inline int find_permitted(arena_t *a, operation_t *o, int32_t perm, const caller_t *who) noexcept nogil:
+cdef inline bint has_path(arena_t *a, ref_t ref, const operation_t *o) noexcept nogil:
+    cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
+    return znode.path_size == o.path_size and memcmp(znode.path, o.path, znode.path_size) == 0
+
+
+cdef inline int find_permitted(arena_t *a, operation_t *o, ref_t likely, int32_t perm, const caller_t *who) noexcept nogil:
     """Finds the znode of a path, if the path is one and the caller may; else gives BadArguments, NoNode or NoAuth."""
     if o.path is NULL:
         return ERR_BAD_ARGUMENTS
     o.hash = path_hash(o.path, <uint32_t>o.path_size)
-    o.ref = tree_find(a, o.path, <uint32_t>o.path_size)
+    o.ref = likely if likely and has_path(a, likely, o) else tree_find(a, o.path, <uint32_t>o.path_size)
     if o.ref == 0:                                  # what is in the tree has a path that is valid
         return ERR_NO_NODE if path_is_valid(o.path, o.path_size, False) else ERR_BAD_ARGUMENTS
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, perm, who):

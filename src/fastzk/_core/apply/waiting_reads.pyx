@@ -125,7 +125,7 @@ cdef void answer_due(waiting_reads_t *waiting, arena_t *a, outbox_t *out, uint64
         read = <const entry_t *>buffer_begin(&place[0].reads)
         count = take_due(place[0], session, question)
         if count > 1:
-            ahead_apply(a, read, count)
+            ahead_apply(a, read, count, NULL)
         for _i in range(count):
             answer(a, out, read)
             read = <const entry_t *>(<const char *>read + read.size)

@@ -32,26 +32,17 @@ from fastzk._core.codes cimport (
     PERM_WRITE,
 )
 from fastzk._core.apply.creates cimport create_is
-from fastzk._core.apply.worker_messages cimport outbox_of, outbox_result
+from fastzk._core.apply.worker_messages cimport outbox_result
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT,
     buffer_append,
     buffer_be32,
     buffer_clear,
-    buffer_t,
     znode_t,
 )
 from fastzk._core.apply.multi cimport multi_apply
-from fastzk._core.apply.operation cimport (
-    operation_judge,
-    operation_perform,
-    operation_t,
-    operation_take,
-    write_answer,
-    write_end,
-    write_fail,
-)
+from fastzk._core.apply.operation cimport operation_apply, write_answer, write_end, write_fail
 from fastzk._core.tree.session_table cimport identities_are_valid, session_caller, session_identify
 from fastzk._core.tree.namespace cimport tree_data, tree_find, tree_stat
 from libc.stdint cimport int32_t, uint32_t
@@ -60,7 +51,7 @@ from libc.stdint cimport int32_t, uint32_t
 cdef int write_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
                      const moment_t *now) noexcept nogil:
     if create_is(entry.op) or entry.op == OPCODE_SET_DATA or entry.op == OPCODE_DELETE or entry.op == OPCODE_SET_ACL:
-        return apply_one(a, out, scratch, session, entry, now)
+        return operation_apply(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_MULTI:
         return multi_apply(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_SYNC:
@@ -70,33 +61,6 @@ cdef int write_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t sessio
     if entry.op == OPCODE_RECONFIGURED:
         return reconfigured(a, out, scratch, session, entry, now)
     return write_fail(a, out, session, entry, now, ERR_UNIMPLEMENTED)
-
-
-cdef int apply_one(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
-                   const moment_t *now) noexcept nogil:
-    cdef jute_t r = jute_over(entry.body, entry.body_size)
-    cdef caller_t who = session_caller(a, session)
-    cdef buffer_t *reply = NULL
-    cdef operation_t o
-    cdef int err
-    o.op = entry.op
-    operation_take(&r, &o, scratch, &who)
-    if r.failed:
-        return write_fail(a, out, session, entry, now, ERR_MARSHALLING)
-    err = operation_judge(a, &o, scratch, &who)
-    if err:
-        return write_fail(a, out, session, entry, now, err)
-    if outbox_of(out, entry) is not NULL:
-        reply = &scratch.body
-        buffer_clear(reply)
-    arena_write_begin(a)
-    err = operation_perform(a, out, &o, scratch, now, entry.session_id, reply)
-    write_end(a, session, entry, now)
-    if err:
-        outbox_result(out, entry, now.zxid, err)
-    elif reply is not NULL:
-        write_answer(out, entry, now, reply)
-    return err
 
 
 cdef int reconfigured(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,

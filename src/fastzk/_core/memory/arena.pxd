@@ -66,6 +66,7 @@ ctypedef struct arena_t:
     uint64_t heap_offset
     uint64_t alloc_end          # bytes: where arena_alloc stops; the capacity, or less while some is kept back
     uint64_t reserve            # bytes kept back for what must not fail: closing, deleting, coming in
+    uint64_t deleted_count      # of znodes, by this writer: while it stays, a znode that was found is still there
     # What the barrier keeps before it lets a change pass: pages for a snapshot, bytes for undoing the write.
     uint64_t kept_below         # bytes: changes at or above need not be kept; 0 while nothing is
     # Copy-on-write for snapshots.
@@ -129,8 +130,25 @@ cdef inline void *arena_own(arena_t *a, ref_t ref) noexcept nogil:
     return a.base + <uint64_t>ref * GRANULE
 
 
-cdef void arena_write_begin(arena_t *a) noexcept nogil
-cdef void arena_write_end(arena_t *a, uint64_t zxid, uint64_t index, uint64_t time_ms) noexcept nogil
+cdef inline void arena_write_begin(arena_t *a) noexcept nogil:
+    cdef uint64_t sequence = a.header.sequence
+    FZ_ASSERT(a.is_writer)
+    FZ_ASSERT(not sequence & 1)
+    arena_keep_reserve(a)
+    if a.pin != NULL:
+        arena_save(a, 0, PAGE)
+    poke64(&a.header.sequence, sequence + 1)
+    fence_release()             # no change becomes visible before the odd sequence
+
+
+cdef inline void arena_write_end(arena_t *a, uint64_t zxid, uint64_t index, uint64_t time_ms) noexcept nogil:
+    cdef arena_header_t *header = a.header
+    FZ_ASSERT(header.sequence & 1)
+    FZ_ASSERT(zxid >= header.applied_zxid)
+    header.applied_zxid = zxid
+    header.applied_index = index
+    header.applied_time_ms = time_ms
+    poke64_release(&header.sequence, header.sequence + 1)
 
 
 cdef inline void arena_barrier(arena_t *a, uint64_t offset, uint64_t size) noexcept nogil:
@@ -210,6 +228,8 @@ cdef inline bint pin_read(pin_t *pin, uint64_t offset, void *to, uint64_t size) 
 
 # Only arena_barrier calls it.
 cdef void arena_keep(arena_t *a, uint64_t offset, uint64_t size) noexcept nogil
+# Copies the pages for the snapshot, unless that is done.
+cdef void arena_save(arena_t *a, uint64_t offset, uint64_t size) noexcept nogil
 # The barrier of what no snapshot needs: it keeps only what undoing does.
 cdef void arena_log(arena_t *a, uint64_t offset, uint64_t size) noexcept nogil
 

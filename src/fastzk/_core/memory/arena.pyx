@@ -279,27 +279,6 @@ cdef inline bint is_power_of_two(uint64_t value) noexcept nogil:
     return value != 0 and not value & (value - 1)
 
 
-cdef void arena_write_begin(arena_t *a) noexcept nogil:
-    cdef uint64_t sequence = a.header.sequence
-    FZ_ASSERT(a.is_writer)
-    FZ_ASSERT(not sequence & 1)
-    arena_keep_reserve(a)
-    if a.pin != NULL:
-        arena_save(a, 0, PAGE)
-    poke64(&a.header.sequence, sequence + 1)
-    fence_release()             # no change becomes visible before the odd sequence
-
-
-cdef void arena_write_end(arena_t *a, uint64_t zxid, uint64_t index, uint64_t time_ms) noexcept nogil:
-    cdef arena_header_t *header = a.header
-    FZ_ASSERT(header.sequence & 1)
-    FZ_ASSERT(zxid >= header.applied_zxid)
-    header.applied_zxid = zxid
-    header.applied_index = index
-    header.applied_time_ms = time_ms
-    poke64_release(&header.sequence, header.sequence + 1)
-
-
 cdef int arena_pin(arena_t *a) except -1:
     """Raises RuntimeError when the arena is pinned already, is not the writer's, or a write is going on."""
     cdef pin_t *pin

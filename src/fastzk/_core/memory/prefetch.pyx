@@ -8,10 +8,10 @@ Rule: ahead_chains() believes what it reads, and is the writer's alone."""
 
 from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
-from fastzk._core.memory.layout cimport load_be32, ref_t, znode_t
+from fastzk._core.memory.layout cimport GRANULE, load_be32, ref_t, znode_t
 from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, index_hash, tag_of
 from libc.stdint cimport int32_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memcpy
+from libc.string cimport memcpy, memset
 
 
 cdef enum:
@@ -24,6 +24,7 @@ ctypedef struct wanted_t:
     const char *path
     uint32_t size
     uint16_t tag
+    uint16_t number             # of its entry
     const znode_t *znode        # of its chain, that was asked for last
 
 
@@ -49,24 +50,27 @@ cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil
             wanted[count].path = at + PATH_AT
             wanted[count].size = path_size
             count += 1
-    fetch(a, wanted, count)
+    fetch(a, wanted, count, NULL)
     return used if used else size
 
 
-cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries) noexcept nogil:
+cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ref_t *likely) noexcept nogil:
     cdef wanted_t wanted[AHEAD_MAX]
     cdef uint32_t path_size
     cdef int count = 0
-    cdef uint32_t _i
-    for _i in range(min(entries, <uint32_t>AHEAD_MAX)):
+    cdef uint32_t i
+    if likely != NULL:
+        memset(likely, 0, AHEAD_MAX * sizeof(ref_t))
+    for i in range(min(entries, <uint32_t>AHEAD_MAX)):
         if entry.op > 0 and entry.body_size >= 4:       # a client's: nearly all of them begin with a path
             path_size = load_be32(entry.body)
             if 0 < path_size <= entry.body_size - 4:
                 wanted[count].path = entry.body + 4
+                wanted[count].number = <uint16_t>i
                 wanted[count].size = path_size
                 count += 1
         entry = <const entry_t *>(<const char *>entry + entry.size)
-    fetch(a, wanted, count)
+    fetch(a, wanted, count, likely)
 
 
 cdef void ahead_chains(arena_t *a, const ref_t *firsts, size_t count) noexcept nogil:
@@ -105,7 +109,7 @@ cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref) noexcept nogil:
     return True
 
 
-cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
+cdef void fetch(arena_t *a, wanted_t *wanted, int count, ref_t *likely) noexcept nogil:
     """Follows all chains side by side; those that go on move to the front of `wanted`."""
     cdef const ref_t *buckets[AHEAD_MAX]
     cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
@@ -130,6 +134,8 @@ cdef void fetch(arena_t *a, wanted_t *wanted, int count) noexcept nogil:
         for i in range(count):
             znode = wanted[i].znode
             if peek16(&znode.hash_tag) == wanted[i].tag:
+                if likely != NULL:
+                    likely[wanted[i].number] = <ref_t>(<size_t>(<const char *>znode - a.base) // GRANULE)
                 prefetch_all(<const char *>znode, ZNODE_HEAD + <size_t>wanted[i].size)
                 data = <const char *>arena_see(a, peek32(&znode.data), 1)
                 if data != NULL:

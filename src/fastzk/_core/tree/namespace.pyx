@@ -308,6 +308,7 @@ cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
     elif znode.ephemeral_owner:
         header.reapable_count -= 1
     header.znode_count -= 1
+    a.deleted_count += 1
     header.data_bytes -= znode.path_size
     if znode.data:
         header.data_bytes -= znode.data_size

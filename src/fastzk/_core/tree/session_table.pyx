@@ -4,53 +4,15 @@
     header.first_session -> session_t -> next ...                       newest first, linked both ways
     session_t -> first_ephemeral -> znode_t -> ephemeral_next ...       newest first, linked both ways"""
 
-from fastzk._core.tree.acl_table cimport acl_intern, acl_release, acl_see
+from fastzk._core.tree.acl_table cimport acl_intern, acl_release
 from fastzk._core.memory.allocator cimport arena_alloc, arena_free
-from fastzk._core.memory.arena cimport (
-    READ_LOOK_EVERY,
-    arena_change,
-    arena_change_header,
-    arena_change_session_bucket,
-    arena_own,
-    arena_see,
-    arena_t,
-    arena_walk_is_over,
-    peek32,
-    peek64,
-)
+from fastzk._core.memory.arena cimport arena_change, arena_change_header, arena_change_session_bucket, arena_own, arena_t
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
-from fastzk._core.memory.layout cimport FZ_ASSERT, arena_header_t, mix64, ref_t, session_t, znode_t
+from fastzk._core.memory.layout cimport FZ_ASSERT, arena_header_t, ref_t, session_t, znode_t
 from fastzk._core.tree.session_results cimport results_end
 from fastzk._core.tree.znode cimport ZNODE_HEAD, is_session_id
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
-
-
-cdef uint64_t SESSION_SEED = <uint64_t>0xc3a5c85c97cb3127
-cdef uint64_t SESSION_FACTOR = <uint64_t>0x9e3779b97f4a7c15
-
-
-cdef inline uint64_t session_bucket(arena_t *a, uint64_t session_id) noexcept nogil:
-    return mix64(session_id ^ SESSION_SEED, SESSION_FACTOR) & (a.session_buckets - 1)
-
-
-cdef ref_t session_find(arena_t *a, uint64_t session_id) noexcept nogil:
-    cdef uint64_t sequence = peek64(&a.header.sequence)
-    cdef uint64_t bucket = session_bucket(a, session_id)
-    cdef ref_t ref = peek32(<const ref_t *>(a.base + a.session_offset) + bucket)
-    cdef const session_t *session
-    cdef uint32_t steps = 0
-    while ref:
-        session = <const session_t *>arena_see(a, ref, sizeof(session_t))
-        if session == NULL:
-            return 0
-        if peek64(&session.session_id) == session_id:
-            return ref
-        ref = peek32(&session.hash_next)
-        steps += 1
-        if steps % READ_LOOK_EVERY == 0 and arena_walk_is_over(a, sequence, steps, sizeof(session_t)):
-            return 0
-    return 0
 
 
 cdef ref_t session_create(arena_t *a, uint64_t session_id, uint32_t timeout_ms, const uint8_t *password, uint64_t zxid,
@@ -104,17 +66,6 @@ cdef void session_remove(arena_t *a, ref_t ref) noexcept nogil:
         acl_release(a, session.identities)
     results_end(a, ref)
     arena_free(a, ref, sizeof(session_t))
-
-
-cdef caller_t session_caller(arena_t *a, ref_t ref) noexcept nogil:
-    cdef const session_t *session = <const session_t *>arena_own(a, ref)
-    cdef caller_t who
-    who.identities = NULL
-    who.size = 0
-    if session.identities:
-        who.identities = acl_see(a, session.identities, &who.size)
-        FZ_ASSERT(who.identities is not NULL)
-    return who
 
 
 cdef bint identities_are_valid(const char *vector, uint32_t size) noexcept nogil:
