@@ -71,7 +71,7 @@ def test_named_cores_are_taken_as_they_are_named(monkeypatch: pytest.MonkeyPatch
     few = Cores(config(5, 2, workers=2), 1)
     assert few.of("engine") == [5, 2]
     assert str(few).startswith("engine and 2 worker(s) share cores 5,2: there are fewer cores than processes; ")
-    assert str(few).endswith("; the engine's first thread keeps to core 2")
+    assert str(few).endswith("; the engine's first thread keeps to core 5")
 
 
 def test_under_a_quota_the_kernel_places(groups: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -168,7 +168,7 @@ def test_where_processes_share_cores_nodes_have_their_engines_apart(is_pinned: b
     for node in nodes:
         node.has_served = True
         node.look({"engine": 10, "worker1": 11})
-    assert placed == [([4, 6], 10, 6), ([4, 6], 10, 4), ([4, 6], 10, 6)]
+    assert placed == [([4, 6], 10, 4), ([4, 6], 10, 6), ([4, 6], 10, 4)]
     waited[10] = 1 << 60
     nodes[0].look({"engine": 10, "worker1": 11})
     assert placed[3:] == [([4, 6], 10, None)], "it waits for somebody all the time"
@@ -180,4 +180,4 @@ def test_the_cores_beside_the_engine_are_the_nodes_own_and_not_its(monkeypatch: 
     allow(monkeypatch, *range(8))
     assert Cores(config(2, 3, 5), 0).beside_engine() == [3, 5]
     assert Cores(config(2), 0).beside_engine() == []
-    assert Cores(config(2, 3, workers=4), 0).beside_engine() == [2], "node 1's first thread keeps to the second"
+    assert Cores(config(2, 3, workers=4), 0).beside_engine() == [3], "node 1's first thread keeps to the first"

@@ -48,7 +48,7 @@ class Cores:
         is_whole = bool(config.cpus) or quota() >= len(os.sched_getaffinity(0))
         self._is_pinned = config.is_pinned and is_whole
         # Which core the engine's first thread keeps to among those that all share; None: the kernel places it.
-        self._place: int | None = config.node_id if is_whole else None
+        self._place: int | None = config.node_id - 1 if is_whole else None
         self.has_served = False
         # For how long each process, by its id, had waited for a core when it was looked at last.
         self._waited_ns: dict[int, int] = {}
