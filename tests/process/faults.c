@@ -2,9 +2,9 @@
 
    LD_PRELOAD this with FASTZK_FAULT naming a file.  While that file exists it says, in one line,
        <call> <part of the path> <errno> <skip>        fdatasync /log/ 5 0
-   what is to fail: write, sync_file_range, fdatasync, fsync, ftruncate or rename of a file whose path contains the part;
-   errno 0 makes a write short; the first `skip` such calls of each process still succeed.  After it failed once, it fails for
-   good. */
+   what is to fail: write, direct (a write with O_DIRECT), sync_file_range, fdatasync, fsync, ftruncate or rename of a file whose
+   path contains the part; errno 0 makes a write short; the first `skip` such calls of each process still succeed.  After it
+   failed once, it fails for good. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -85,6 +85,8 @@ int rename(const char *old, const char *new)
 static ssize_t write_at(int fd, const void *data, size_t size, off64_t offset)
 {
     int code = judge("write", fd);
+    if (code < 0 && fcntl(fd, F_GETFL) & O_DIRECT)
+        code = judge("direct", fd);
     if (code > 0) {
         errno = code;
         return -1;

@@ -23,14 +23,15 @@ from kazoo.security import make_acl, make_digest_acl
 
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.segments import scan
-from fastzk.testing.ensemble import Ensemble, Node, free_ports, monitored, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, file_system_of, free_ports, monitored, wait_for
+from support.blocks import LOAD_ENTRIES
 from support.command import fastzk
 from support.stored import make_directory
 
 pytestmark = pytest.mark.process
 SECONDS = 20
 END_S_MAX = 1.0  # from the write that meets the failure to the node's end
-EIO, ENOSPC, ENOSYS, SHORT = 5, 28, 38, 0
+EIO, EINVAL, ENOSPC, ENOSYS, SHORT = 5, 22, 28, 38, 0
 
 LOG_FAULTS = [("fdatasync", EIO, "sync failed: EIO"), ("write", EIO, "write failed: EIO")]
 
@@ -184,20 +185,35 @@ LARGE_BATCH = """
 import sys
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogFailed, LogWriter, SegmentLog
-from fastzk.testing.ensemble import wait_for, free_ports
-from support.stored import make_directory
+from fastzk.testing.ensemble import wait_for
 from support.blocks import next_range
 writer = LogWriter(SegmentLog.open(RealDisk(), sys.argv[1]))
 writer.reuse_files()
 end = writer.queued_end.copy()
 try:
-    for body, count in ((b"small", 1), (b"large" * 20_001, 30)):
+    for body, count in ((b"small", 1), (b"large" * int(sys.argv[2]), int(sys.argv[3]))):
         writer.append([next_range(end, body, count)])
         print(wait_for(writer.take_done, 20, "the disk").last_index)
     writer.close()
 except LogFailed as failed:
     print(str(failed).rpartition(": ")[0].rpartition(": ")[2])
 """
+
+
+def told_of_batches(directory: Path, shim: Path, fault: str, words: int, count: int) -> list[str]:
+    """What becomes of a small batch, and of one of `count` entries with so many words each."""
+    (directory / "fault").write_text(fault)
+    environment = os.environ | {"LD_PRELOAD": str(shim), "FASTZK_FAULT": str(directory / "fault")}
+    command = [sys.executable, "-c", LARGE_BATCH, str(directory), str(words), str(count)]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout.splitlines()
+
+
+@pytest.mark.parametrize("code", [EINVAL, ENOSPC, SHORT, EIO])
+def test_what_is_not_taken_directly_goes_the_usual_way_unless_the_disk_has_failed(tmp_path: Path, shim: Path, code: int) -> None:
+    has_failed = code == EIO and file_system_of(tmp_path) == "ext4"
+    told = told_of_batches(tmp_path, shim, f"direct /log. {code} 0", 1, LOAD_ENTRIES)
+    assert told == ["1", "write failed" if has_failed else str(1 + LOAD_ENTRIES)]
+    assert scan(RealDisk(), str(tmp_path)).end.last_index == (1 if has_failed else 1 + LOAD_ENTRIES)
 
 
 @pytest.mark.parametrize(
@@ -209,11 +225,7 @@ except LogFailed as failed:
     ],
 )
 def test_a_large_batch_goes_in_pieces_and_counts_as_a_whole(tmp_path: Path, shim: Path, fault: str, told: str) -> None:
-    (tmp_path / "fault").write_text(fault)
-    environment = os.environ | {"LD_PRELOAD": str(shim), "FASTZK_FAULT": str(tmp_path / "fault")}
-    command = [sys.executable, "-c", LARGE_BATCH, str(tmp_path)]
-    ran = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)
-    assert ran.stdout.splitlines() == ["1", told]
+    assert told_of_batches(tmp_path, shim, fault, 20_001, 30) == ["1", told]
     found = scan(RealDisk(), str(tmp_path))
     if told == "31":
         assert (found.end.last_index, found.cut) == (31, None)

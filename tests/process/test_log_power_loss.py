@@ -22,7 +22,7 @@ from support.chaos.lossy import LossyDisk, ShimUnavailable
 pytestmark = [pytest.mark.process, pytest.mark.timeout(120)]
 
 KILLS = 12
-SEGMENT = 512 << 10
+SEGMENT, LOADED_SEGMENT = 512 << 10, 5 << 20
 SYNC_US = 500_000  # of the sync that a kill comes before
 
 WRITING = """
@@ -30,18 +30,20 @@ import select, sys
 from random import Random
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogWriter, SegmentLog
-from support.blocks import random_ranges
+from support.blocks import LOAD_ENTRIES, next_range, random_ranges
 
 directory, segment, seed = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 log, random = SegmentLog.open(RealDisk(), directory), Random(seed)
 end, writer = log.end.copy(), LogWriter(log, segment_bytes_max=segment)
-is_reusing = sys.argv[4] == "reusing"
+is_reusing = sys.argv[4] != "ahead"
 if is_reusing:
     writer.reuse_files()
 while True:
     rests = random.random() < 0.05 and not is_reusing
     if is_reusing and len(log.segments) > 2:
         writer.remove_before(log.segments[-2])
+    if sys.argv[4] == "loaded" and random.random() < 0.05:
+        writer.append([next_range(end, b"", LOAD_ENTRIES)])
     writer.append(random_ranges(random, end, random.choice((1, 5)), body_max=random.choice((100, 50_000))))
     while writer.in_flight_count:
         select.select([writer.fd], [], [])
@@ -95,7 +97,7 @@ def test_a_sync_that_fails_in_an_idle_moment_ends_the_log_for_good(tmp_path: Pat
     assert scan(RealDisk(), str(directory)).end.last_index == int(last_index)
 
 
-@pytest.mark.parametrize("files", ["ahead", "reusing"])
+@pytest.mark.parametrize("files", ["ahead", "reusing", "loaded"])
 def test_what_was_reported_is_there_after_each_kill(tmp_path: Path, files: str) -> None:
     try:
         disk = LossyDisk(tmp_path / "data", tmp_path / "notes")
@@ -103,8 +105,9 @@ def test_what_was_reported_is_there_after_each_kill(tmp_path: Path, files: str) 
         pytest.skip(str(why))
     directory, random, reported, segments, lost, ready = tmp_path / "data" / "log", Random(7), 0, 0, 0, 0
     directory.mkdir(parents=True)
+    segment = LOADED_SEGMENT if files == "loaded" else SEGMENT
     for kill in range(KILLS):
-        command = [sys.executable, "-c", WRITING, str(directory), str(SEGMENT), str(kill), files]
+        command = [sys.executable, "-c", WRITING, str(directory), str(segment), str(kill), files]
         with subprocess.Popen(command, env=os.environ | disk.environment, stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
             for _ in range(random.randint(1, 300)):
@@ -120,10 +123,10 @@ def test_what_was_reported_is_there_after_each_kill(tmp_path: Path, files: str) 
                 if line.endswith("\n"):
                     reported, segments = map(int, line.split())
         with closing(open_segment(RealDisk(), str(max(directory.glob("log.*"))))) as last:
-            ready += last.former_stamp != 0 if files == "reusing" else last.size() == SEGMENT
+            ready += last.former_stamp != 0 if files != "ahead" else last.size() == SEGMENT
         lost += disk.lose(random if kill % 2 else None).writes
         found = scan(RealDisk(), str(directory))  # raises LogDamaged
         assert found.end.last_index >= reported, f"kill {kill}: {reported} was reported"
-    assert segments > 10 or files == "reusing"
+    assert segments > 10 or files != "ahead"
     assert ready > 3, "hardly any segment was another file first"
     assert lost >= KILLS, "the power did not go in the middle of something each time"

@@ -8,6 +8,7 @@ from fastzk.raft.messages import Range
 from fastzk.storage.segments import End
 
 SET_DATA = 5
+LOAD_ENTRIES = 32768  # a block of so many is full load, and so is what follows it at once (storage/_direct.pyx)
 
 
 def next_range(end: End, body: bytes = b"", count: int = 1, epoch: int | None = None) -> Range:

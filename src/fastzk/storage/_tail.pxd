@@ -4,6 +4,7 @@ Rule: one thread at a time.  Rule: after a function answered -1 nothing more is 
 docs/internals/log-format.md says what is written when, and why in that order."""
 
 from fastzk.storage._ahead cimport ahead_t
+from fastzk.storage._direct cimport direct_t
 from fastzk.storage._free_files cimport free_files_t
 from fastzk.storage._stamps cimport stamped_place
 from libc.stdint cimport int64_t, uint32_t, uint64_t
@@ -55,8 +56,9 @@ ctypedef struct tail_t:
     end_t end
     iovec parts[BATCH_BLOCKS_MAX + 2]   # what the next batch is made of; blocks from [1] on
     char *zeros
-    char *stamped               # the next batch with its stamps
+    char *stamped               # the next batch with its stamps, in pages as it is to lie in the file's
     size_t stamped_room
+    direct_t direct
     failure_t failed
     int lacks_room              # the disk is full, and a write waits for room; other threads may look
     uint64_t kept_free          # another thread's wish: bytes of the disk that blocks leave to something else, and wait

@@ -5,14 +5,16 @@ same place, until there is room."""
 
 from fastzk._core.memory.layout cimport FZ_ASSERT
 from fastzk.storage._ahead cimport ahead_drop, ahead_open, ahead_size, ahead_take, ahead_write
+from fastzk.storage._direct cimport ALIGNMENT, direct_open, direct_pays, direct_write
 from fastzk.storage._free_files cimport NAME_ROOM, free_files_drop, free_files_keep, free_files_take
 from fastzk.storage._stamps cimport stamp_of, stamp_parts
 from libc.errno cimport EDQUOT, EINVAL, EIO, ENOMEM, ENOSPC, ENOSYS, EOPNOTSUPP, EPERM, errno
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
-from libc.stdlib cimport calloc, free, malloc
+from libc.stdlib cimport calloc, free
 from libc.string cimport memset
 from posix.stat cimport fstat, struct_stat
+from posix.stdlib cimport posix_memalign
 from posix.uio cimport iovec
 
 
@@ -74,7 +76,6 @@ cdef enum:
     IDLE_AHEAD_MAX = 256 << 20  # for all, in idle moments: as many as bytes came since the start, but no more than this
     FREE_TO_MAKE = 4            # times what is ready then must be free on the disk,
     FREE_TO_KEEP = 2            # and so many times while it is kept
-    ALIGNMENT = 4096
     UNEVENNESS = 32             # zeros are fewer by less than so many times ALIGNMENT
     FULL_WAIT_US = 100000       # between two tries of what finds the disk full
     KEPT_WAIT_US = 10000        # the same, of what is to leave room for something else
@@ -126,6 +127,7 @@ cdef int tail_open(tail_t *tail, const char *directory, uint64_t segment, uint64
         return errno
     tail.segment_bytes_max = segment_bytes_max
     ahead_open(&tail.ahead, tail.directory_fd, segment_bytes_max)
+    direct_open(&tail.direct, tail.directory_fd)
     tail.free_files.directory_fd = tail.directory_fd
     tail.zeros = <char *>calloc(1, ZEROS_AHEAD)
     if tail.zeros == NULL:
@@ -160,7 +162,8 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
     cdef mark_t mark
     cdef uint64_t place = tail_place(tail, tail.offset)
     cdef uint64_t after = tail_place(tail, tail.offset + MARK_SIZE + size)
-    cdef int spare = 0
+    cdef bint is_direct
+    cdef int done = 0
     if tail.is_thrifty:
         give_back(tail)
     while tail.kept_free and not tail.is_hasty and free_bytes(tail) < tail.kept_free + size:
@@ -171,14 +174,32 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
     count = add_stamps(tail, count + 1, after)
     if count < 0:
         return -1
-    if after > tail.file_size and size >= SMALL_BATCH and after + ROOM_AHEAD <= tail.segment_bytes_max:
-        if set_aside(tail, after + ROOM_AHEAD) != 0:
+    is_direct = direct_pays(&tail.direct, end.last_index - tail.end.last_index, now_ns()) and tail.stamp != 0
+    if after > tail.file_size and (is_direct or size >= SMALL_BATCH) and max(after, <uint64_t>ROOM_AHEAD) < tail.segment_bytes_max:
+        if set_aside(tail, min(after + ROOM_AHEAD, tail.segment_bytes_max)) != 0:
             return -1
+    if is_direct and after <= tail.file_size // ALIGNMENT * ALIGNMENT:
+        done = direct_write(&tail.direct, tail.fd, <char *>tail.parts[0].iov_base, after - place, place)
+        if done < 0:
+            return fail(tail, "write", tail.segment, place, errno)
+    if (not done and write_cached(tail, count, size, after) != 0) or sync_file(tail) != 0:
+        return -1
+    tail.offset += MARK_SIZE + size
+    tail.written_to = max(tail.written_to, after)
+    tail.appended += MARK_SIZE + size
+    tail.end = end[0]
+    return 0
+
+
+cdef int write_cached(tail_t *tail, int count, uint64_t size, uint64_t after) noexcept nogil:
+    """Gives the kernel the `count` parts of a batch, `size` bytes of blocks that end at the place `after`, and the zeros they need."""
+    cdef uint64_t place = tail_place(tail, tail.offset)
+    cdef int spare = 0
     if after > tail.file_size:
         tail.file_size = after
         if size < SMALL_BATCH and after + ZEROS_AHEAD <= tail.segment_bytes_max:
             # How long a sync took is by chance: nodes that write their zeros with the same block keep a quorum waiting for them.
-            tail.file_size = ((after + ZEROS_AHEAD) // ALIGNMENT - tail.sync_ns % UNEVENNESS) * ALIGNMENT
+            tail.file_size = tail.written_to = ((after + ZEROS_AHEAD) // ALIGNMENT - tail.sync_ns % UNEVENNESS) * ALIGNMENT
             tail.parts[count].iov_base = tail.zeros
             tail.parts[count].iov_len = tail.file_size - after
             count += 1
@@ -187,13 +208,7 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
         count = fill_page(tail, count, after)
     if tail.stamp and write_pieces(tail, &place) != 0:
         return -1
-    if write_parts(tail, place, count, spare) != 0 or sync_file(tail) != 0:
-        return -1
-    tail.offset += MARK_SIZE + size
-    tail.written_to = max(tail.written_to, tail.file_size if spare else after)
-    tail.appended += MARK_SIZE + size
-    tail.end = end[0]
-    return 0
+    return write_parts(tail, place, count, spare)
 
 
 cdef int tail_tend(tail_t *tail) noexcept nogil:
@@ -307,16 +322,18 @@ cdef int write_zeros(tail_t *tail) noexcept nogil:
 cdef int add_stamps(tail_t *tail, int count, uint64_t after) noexcept nogil:
     """Makes the first `count` parts, records that end at the place `after`, what is written; gives how many that are, or -1."""
     cdef size_t size = after - tail_place(tail, tail.offset)
+    cdef char *to
     if not tail.stamp:
         return count
     if size > tail.stamped_room:
         free(tail.stamped)
-        tail.stamped = <char *>malloc(2 * size)
-        if tail.stamped == NULL:
+        tail.stamped = NULL
+        if posix_memalign(<void **>&tail.stamped, ALIGNMENT, 2 * size + 2 * ALIGNMENT) != 0:
             return fail(tail, "write", tail.segment, after - size, ENOMEM)
         tail.stamped_room = 2 * size
-    stamp_parts(tail.stamped, tail.parts, count, tail.offset, tail.stamp)
-    tail.parts[0].iov_base = tail.stamped
+    to = tail.stamped + (after - size) % ALIGNMENT
+    stamp_parts(to, tail.parts, count, tail.offset, tail.stamp)
+    tail.parts[0].iov_base = to
     tail.parts[0].iov_len = size
     return 1
 
@@ -359,6 +376,7 @@ cdef int write_parts(tail_t *tail, uint64_t place, int count, int spare) noexcep
     cdef uint64_t size
     cdef ssize_t written
     cdef int i, code
+    tail.direct.end = 0
     while True:
         size = 0
         for i in range(count):

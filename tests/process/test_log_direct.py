@@ -1,0 +1,116 @@
+"""Goal: a log under full load goes past the kernel's cache, no other does, and whoever reads it gets what was written.
+
+Method: the real log thread on a real file system; one block with enough entries is load, however slow the machine is.  Only ext4 is
+written directly; all else holds for any."""
+
+import mmap
+import select
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from fastzk.raft.messages import Range
+from fastzk.storage._pages import resident
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.log import LogWriter, SegmentLog
+from fastzk.storage.segments import scan
+from fastzk.testing.ensemble import file_system_of
+from support.blocks import LOAD_ENTRIES, next_range, random_ranges, same
+
+pytestmark = [pytest.mark.process, pytest.mark.timeout(120)]
+
+SEGMENT = 5 << 20
+CALM_S = 0.3  # after so long a load is forgotten
+
+
+class Log:
+    """One that is being written, and what it was given."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.log = SegmentLog.open(RealDisk(), str(directory))
+        self.writer = LogWriter(self.log, segment_bytes_max=SEGMENT)
+        self.writer.reuse_files()
+        self.end = self.log.end.copy()
+        self.ranges: list[Range] = []
+
+    def append(self, *ranges: Range) -> None:
+        self.ranges += ranges
+        self.writer.append(ranges)
+        while self.writer.in_flight_count:
+            select.select([self.writer.fd], [], [])
+            self.writer.take_done()
+
+    def load(self) -> None:
+        self.append(next_range(self.end, b"", LOAD_ENTRIES))
+
+    def is_last_cached(self) -> bool:
+        """By the middle of the last block, which is large."""
+        middle = (self.log.blocks.offset[-1] + self.log.blocks.size[-1] // 2) // mmap.PAGESIZE * mmap.PAGESIZE
+        with (
+            open(self.log.path(self.log.segments[-1]), "rb") as file,
+            mmap.mmap(file.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ, offset=middle) as page,
+        ):
+            return resident(page) > 0
+
+    def check(self) -> None:
+        found = scan(RealDisk(), str(self.directory))
+        assert (found.end, found.cut) == (self.end, None)
+
+
+def test_many_writes_go_past_the_cache_and_large_ones_do_not(disk: Path) -> None:
+    log = Log(disk)
+    log.append(next_range(log.end, bytes(1 << 20)))
+    assert log.is_last_cached()
+    log.load()
+    assert log.is_last_cached() == (file_system_of(disk) != "ext4")
+    time.sleep(CALM_S)
+    log.append(next_range(log.end, bytes(1 << 20)))
+    assert log.is_last_cached()
+    log.writer.close()
+    log.check()
+
+
+def test_what_was_cut_off_does_not_come_back_with_the_last_page(disk: Path) -> None:
+    """The new entry, behind the cut's seal, ends just where the old one did, and goes through the cache."""
+    log = Log(disk)
+    log.load()
+    kept = log.end.copy()
+    log.append(next_range(log.end, b"o" * 240))
+    log.writer.truncate_after(kept.last_index)
+    log.end = kept
+    time.sleep(CALM_S)
+    log.append(next_range(log.end, b"n" * 200, epoch=2))
+    log.load()
+    log.writer.close()
+    log.check()
+
+
+def test_each_block_is_read_back_while_another_reader_keeps_the_end_in_the_cache(disk: Path) -> None:
+    log, random, ending = Log(disk), Random(1), threading.Event()
+
+    def copy() -> None:
+        while not ending.is_set():
+            with suppress(FileNotFoundError):
+                max(disk.glob("log.*")).read_bytes()
+
+    log.load()
+    with ThreadPoolExecutor(1) as thread:
+        copying = thread.submit(copy)
+        try:
+            for _ in range(16):
+                log.writer.remove_before(log.log.segments[-1])
+                log.load()
+                for _ in range(30):
+                    log.append(*random_ranges(random, log.end, 1, body_max=random.choice((10, 5000))))
+                    assert same(log.log.ranges(log.ranges[-1].first_index), log.ranges[-1:])
+        finally:
+            ending.set()
+        copying.result()
+    log.writer.close()
+    log.check()
