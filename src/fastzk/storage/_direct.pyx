@@ -18,7 +18,7 @@ cdef extern from "<linux/magic.h>" nogil:
 
 cdef enum:
     USUAL_GAP_NS = 16000        # between two entries: 62,500 a second
-    EXCESS_MIN = 16384          # a shorter burst is no load; twice as many are remembered, which outlasts a pause of a quarter second
+    EXCESS_MIN = 16384          # a shorter burst is no load; twice as many are remembered, enough for a pause of a quarter second
 
 
 cdef void direct_open(direct_t *direct, int directory_fd) noexcept nogil:

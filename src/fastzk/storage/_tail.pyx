@@ -192,7 +192,7 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
 
 
 cdef int write_cached(tail_t *tail, int count, uint64_t size, uint64_t after) noexcept nogil:
-    """Gives the kernel the `count` parts of a batch, `size` bytes of blocks that end at the place `after`, and the zeros they need."""
+    """Gives the kernel the `count` parts of a batch, `size` bytes of blocks that end at the place `after`, and their zeros."""
     cdef uint64_t place = tail_place(tail, tail.offset)
     cdef int spare = 0
     if after > tail.file_size:

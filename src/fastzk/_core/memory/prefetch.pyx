@@ -4,6 +4,7 @@ is asked for those of many requests at once, step by step, and has brought them 
 index that its writer is about to split, or to put a snapshot's znodes into.
 
 Rule: nothing is answered here, and a request's places are not believed: one that is wrong by now has been fetched in vain.
+Rule: who uses a likely znode compares its path, and knows that none was deleted since.
 Rule: ahead_chains() believes what it reads, and is the writer's alone."""
 
 from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
