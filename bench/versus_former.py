@@ -53,8 +53,6 @@ LASTING_WARM_UP_S, LASTING_TURN_S, LASTING_PAIRS = 20.0, 6.0, 7
 LASTING_S_MAX = 600.0  # of a load that ends by its count
 # What a follower misses: 200 MB, which is more than a leader keeps in memory, and less than brings a snapshot.
 MISSED_WRITES, MISSED_VALUE_BYTES, CATCHING_UP_PAIRS = 4000, 50_000, 12
-# Between two kills under load: all the log that a node keeps, and half of what a start may have to apply.
-LOADED_WRITES = SNAPSHOTS_KEPT * SNAPSHOT_ENTRIES + SNAPSHOT_ENTRIES // 2
 # Takes one figure of one version, in the pair of that number.
 Take = Callable[[int], float]
 
@@ -177,7 +175,7 @@ def compare_lasting(former: Path, scale: float) -> None:
         Outcome.of(run_load(stage.leader_first(ensemble), workload), "setData")
 
     def take_restart(ensemble: Ensemble, _pair: int) -> float:
-        write_snapshots(ensemble, 1)
+        write_snapshots(ensemble, SNAPSHOTS_KEPT)  # all its log anew: the last start has read that into the kernel's cache
         ensemble.node(1).kill9()
         return 1000 * first_read(ensemble.node(1), "/")
 
@@ -189,7 +187,7 @@ def compare_lasting(former: Path, scale: float) -> None:
         tell("the same, p99.9, ms", *waits)
     with both(former, 1) as ensembles:
         for ensemble in ensembles:
-            write_snapshots(ensemble, SNAPSHOTS_KEPT + 1.5)
+            write_snapshots(ensemble, 1.5)
         takes = [partial(take_restart, ensemble) for ensemble in ensembles]
         compare("first read after a kill behind them, ms", takes, stage.scaled(PAIRS, scale))
 
@@ -277,21 +275,6 @@ def compare_restart(former: Path, scale: float) -> None:
             compare(what, [partial(take, node) for node in nodes], stage.scaled(PAIRS, scale))
 
 
-def compare_loaded_restart(former: Path, scale: float) -> None:
-    """Of a node that is killed behind full load, whose log has not gone through the kernel's cache."""
-
-    def take(node: Node, _pair: int) -> float:
-        writes = stage.scaled(LOADED_WRITES, scale)
-        Outcome.of(run_load([node.zk], replace(load, operations=writes)), "setData")
-        node.kill9()
-        return 1000 * first_read(node, "/")
-
-    load = Workload(connections=30, window=50, get_percent=0, warm_up_s=0, duration_s=LASTING_S_MAX)
-    with both(former, 1, ["--workers", "1"]) as ensembles:
-        takes = [partial(take, ensemble.node(1)) for ensemble in ensembles]
-        compare("first read after a restart behind full load, ms", takes, stage.scaled(LASTING_PAIRS, scale))
-
-
 def compare_memory(former: Path, scale: float) -> None:
     """Of a node without a client, of znodes that one has made, and of three nodes that were written to."""
     znodes = stage.scaled(memory.ZNODES, scale, 1000)
@@ -325,7 +308,6 @@ PARTS = {
     "failover": compare_failover,
     "catching-up": compare_catching_up,
     "restart": compare_restart,
-    "loaded-restart": compare_loaded_restart,
     "memory": compare_memory,
 }
 
