@@ -3,11 +3,15 @@ them, and none takes what it finds for damage.
 
 Method: three nodes with small segments on the lossy disk.  Clients write values of all sizes, many of which end in zeros, each
 write for the version that the one before has made.  As soon as all logs are in files that are written over, all nodes are killed
-between a write and its sync.  The clients of `make kills` write too little for that."""
+between a write and its sync.  The clients of `make kills` write too little for that; and for direct writes, which full load
+beside these clients brings."""
 
+import subprocess
+import sys
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from pathlib import Path
 from random import Random
 
@@ -50,11 +54,32 @@ def writes_over(node: ChaosNode, before: Path | None) -> bool:
     return False
 
 
-@pytest.mark.parametrize("kills", [pytest.param(5, marks=pytest.mark.thorough), pytest.param(300, marks=pytest.mark.long)])
-def test_the_power_goes_at_all_nodes_while_they_write_files_over(disk: Path, kills: int) -> None:
+@contextmanager
+def full_load(site: Site) -> Iterator[None]:
+    """Small writes, as many as the nodes take."""
+    site.wait_all_serving()
+    hosts = ",".join("{}:{}".format(*node.zk) for node in site.nodes)
+    command = [sys.executable, "-m", "fastzk.bench", hosts, "--op", "set", "--duration-s", "600"]
+    with subprocess.Popen(command) as program:
+        try:
+            yield
+        finally:
+            program.kill()
+
+
+@pytest.mark.parametrize(
+    ("kills", "is_loaded"),
+    [
+        pytest.param(5, False, marks=pytest.mark.thorough),
+        pytest.param(5, True, marks=pytest.mark.thorough),
+        pytest.param(300, False, marks=pytest.mark.long),
+        pytest.param(100, True, marks=pytest.mark.long),
+    ],
+)
+def test_the_power_goes_at_all_nodes_while_they_write_files_over(disk: Path, kills: int, is_loaded: bool) -> None:
     ending = threading.Event()
     with (
-        Site(3, disk, Random(kills), options=("--snapshot-log-mib", "1", "--snapshots-kept", "2")) as site,
+        Site(3, disk, Random(kills), options=("--snapshot-log-mib", "32" if is_loaded else "1", "--snapshots-kept", "2")) as site,
         native_client(site.native_hosts, SESSION_S) as client,
         ThreadPoolExecutor(WRITERS) as pool,
     ):
@@ -68,9 +93,10 @@ def test_the_power_goes_at_all_nodes_while_they_write_files_over(disk: Path, kil
 
         try:
             for _ in range(kills):
-                wait_for(are_due, 60, "all logs to be in files that are written over")
-                await_unsynced(site.nodes)
-                kill_at_once(site.nodes)
+                with full_load(site) if is_loaded else nullcontext():
+                    wait_for(are_due, 60, "all logs to be in files that are written over")
+                    await_unsynced(site.nodes)
+                    kill_at_once(site.nodes)
                 before = {node: last_segment(node) for node in site.nodes}
                 site.start_all()
         finally:
