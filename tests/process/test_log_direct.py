@@ -6,7 +6,6 @@ written directly; all else holds for any."""
 import mmap
 import select
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -16,16 +15,17 @@ import pytest
 
 from fastzk.raft.messages import Range
 from fastzk.storage._pages import resident
+from fastzk.storage._stamps import place_of
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogWriter, SegmentLog
-from fastzk.storage.segments import scan
-from fastzk.testing.ensemble import file_system_of
+from fastzk.storage.segments import BLOCK_HEAD, MARK_SIZE, scan
+from fastzk.testing.ensemble import file_system_of, wait_for
 from support.blocks import LOAD_ENTRIES, next_range, random_ranges, same
 
 pytestmark = [pytest.mark.process, pytest.mark.timeout(120)]
 
 SEGMENT = 5 << 20
-CALM_S = 0.3  # after so long a load is forgotten
+ENTRY_HEAD = 48
 
 
 class Log:
@@ -49,9 +49,21 @@ class Log:
     def load(self) -> None:
         self.append(next_range(self.end, b"", LOAD_ENTRIES))
 
+    def calm_down(self) -> None:
+        """Goes on slowly until a block stays in the cache."""
+
+        def stays() -> bool:
+            self.append(next_range(self.end, b"o" * 3 * mmap.PAGESIZE))
+            return self.is_last_cached()
+
+        wait_for(stays, 20, "the load to be forgotten")
+
+    def end_of(self, block: int) -> int:
+        return self.log.blocks.offset[block] + self.log.blocks.size[block]
+
     def is_last_cached(self) -> bool:
         """By the middle of the last block, which is large."""
-        middle = (self.log.blocks.offset[-1] + self.log.blocks.size[-1] // 2) // mmap.PAGESIZE * mmap.PAGESIZE
+        middle = place_of(self.log.blocks.offset[-1] + self.log.blocks.size[-1] // 2) // mmap.PAGESIZE * mmap.PAGESIZE
         with (
             open(self.log.path(self.log.segments[-1]), "rb") as file,
             mmap.mmap(file.fileno(), mmap.PAGESIZE, prot=mmap.PROT_READ, offset=middle) as page,
@@ -69,23 +81,24 @@ def test_many_writes_go_past_the_cache_and_large_ones_do_not(disk: Path) -> None
     assert log.is_last_cached()
     log.load()
     assert log.is_last_cached() == (file_system_of(disk) != "ext4")
-    time.sleep(CALM_S)
-    log.append(next_range(log.end, bytes(1 << 20)))
-    assert log.is_last_cached()
+    log.calm_down()
     log.writer.close()
     log.check()
 
 
 def test_what_was_cut_off_does_not_come_back_with_the_last_page(disk: Path) -> None:
-    """The new entry, behind the cut's seal, ends just where the old one did, and goes through the cache."""
+    """The new entry, behind the cut's seal, ends just where the last direct one did, and goes through the cache."""
     log = Log(disk)
     log.load()
     kept = log.end.copy()
     log.append(next_range(log.end, b"o" * 240))
+    log.calm_down()
+    direct_end = log.end_of(-2)
+    size = direct_end - log.end_of(0) - 2 * MARK_SIZE - BLOCK_HEAD - ENTRY_HEAD
     log.writer.truncate_after(kept.last_index)
     log.end = kept
-    time.sleep(CALM_S)
-    log.append(next_range(log.end, b"n" * 200, epoch=2))
+    log.append(next_range(log.end, b"n" * size, epoch=2))
+    assert log.end_of(-1) == direct_end
     log.load()
     log.writer.close()
     log.check()

@@ -585,29 +585,3 @@ def test_time_from_before_all_known_steps_is_not_held_against_anybody() -> None:
         step(story, 12_000 + number, 12_000 + number)
     assert reapable(story, 17_000) == [], "it counts from the oldest step that is known"
     assert reapable(story, 17_001) == [b"/old"]
-
-
-def errors_of_block(story: Story, writes: Sequence[tuple[int, bytes]]) -> list[int]:
-    """Of the session's next writes, all in one block."""
-    entries = [entry(op, body, story.attach_zxid, serial) for serial, (op, body) in enumerate(writes, story.serial + 1)]
-    story.serial += len(entries)
-    return [item.err for item in story.apply(entries) if item.kind == items.RESULT]
-
-
-def test_a_znode_that_was_fetched_ahead_may_be_gone_when_its_write_comes() -> None:
-    story, any_version = Story(), struct.pack(">i", -1)
-    story.session()
-    story.create(b"/a", b"old")
-    change = (SET_DATA, packed(b"/a") + packed(b"new") + any_version)
-    writes = [change, (DELETE, packed(b"/a") + any_version), change, (CREATE, create_body(b"/a")), change]
-    assert errors_of_block(story, writes) == [0, 0, -101, 0, 0]
-    assert story.machine.digest == digest(story.arena)
-
-
-def test_a_znode_that_was_fetched_ahead_may_be_another_one() -> None:
-    """Names that count up have one tag, and in a small index some of them one bucket, too."""
-    story = Story()
-    story.session()
-    story.create(b"/a00")
-    writes = [(SET_DATA, packed(b"/a%02d" % number) + packed(b"") + struct.pack(">i", -1)) for number in range(100)]
-    assert errors_of_block(story, writes) == [0] + [-101] * 99

@@ -1,7 +1,8 @@
-"""Goal: reads that a worker prepares for in a large tree are answered as any others, and nothing that a client sends harms it.
+"""Goal: reads that a worker prepares for in a large tree are answered as any others, and nothing that a client sends harms it; a
+write changes the znode that it names, whichever was fetched for it.
 
 Method: a tree above the size at which it begins to look ahead; the same requests one by one, where there is nothing to look ahead
-to, and together; then frames of chance."""
+to, and together; then frames of chance.  Writes come in one block, to a small tree."""
 
 import random
 import struct
@@ -9,8 +10,10 @@ import struct
 import pytest
 
 import counted
+from support.items import RESULT, parse_items
 
 LEVEL_MIN_ZNODES = 1 << 16
+DELETE, NO_NODE, ANY_VERSION = 2, -101, struct.pack(">i", -1)
 
 
 @pytest.fixture(scope="module")
@@ -46,3 +49,25 @@ def test_frames_of_chance_do_no_harm(bench: counted.Bench) -> None:
         bench.server.close_slot(slot)
         asked(bench, b"".join(pieces))
     assert asked(bench, bench.frames(counted.GET_DATA, [counted.path(5) + b"\0"])), "the connection is served"
+
+
+def errors_of(writes: list[tuple[int, bytes]]) -> list[int]:
+    """Where only the znode of number 0 is."""
+    bench = counted.Bench(1)
+    bench.machine.apply(bench.sealed([entry for op, body in writes for entry in bench.entries(op, [body])]))
+    return [item.err for item in parse_items(bench.machine.take_items(counted.WRITING)) if item.kind == RESULT]
+
+
+def change(number: int) -> tuple[int, bytes]:
+    return counted.SET_DATA, counted.path(number) + counted.text(b"new") + ANY_VERSION
+
+
+def test_a_znode_that_was_fetched_may_be_gone_when_its_write_comes() -> None:
+    delete = DELETE, counted.path(0) + ANY_VERSION
+    create = counted.CREATE, counted.path(0) + counted.text(b"") + counted.OPEN_ACL + bytes(4)
+    assert errors_of([change(0), delete, change(0), create, change(0)]) == [0, 0, NO_NODE, 0, 0]
+
+
+def test_a_znode_that_was_fetched_may_be_another_one() -> None:
+    """Names that count up have one tag, and in a small index some of them one bucket, too."""
+    assert errors_of([change(number) for number in range(100)]) == [0] + [NO_NODE] * 99
