@@ -6,10 +6,12 @@ written directly; all else holds for any."""
 import mmap
 import select
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 
 import pytest
 
@@ -75,20 +77,24 @@ class Log:
         assert (found.end, found.cut) == (self.end, None)
 
 
-def test_many_writes_go_past_the_cache_and_large_ones_do_not(disk: Path) -> None:
-    log = Log(disk)
+@pytest.fixture
+def log(disk: Path) -> Iterator[Log]:
+    with TemporaryDirectory(dir=disk) as directory:
+        yield Log(Path(directory))
+
+
+def test_many_writes_go_past_the_cache_and_large_ones_do_not(log: Log) -> None:
     log.append(next_range(log.end, bytes(1 << 20)))
     assert log.is_last_cached()
     log.load()
-    assert log.is_last_cached() == (file_system_of(disk) != "ext4")
+    assert log.is_last_cached() == (file_system_of(log.directory) != "ext4")
     log.calm_down()
     log.writer.close()
     log.check()
 
 
-def test_what_was_cut_off_does_not_come_back_with_the_last_page(disk: Path) -> None:
+def test_what_was_cut_off_does_not_come_back_with_the_last_page(log: Log) -> None:
     """The new entry, behind the cut's seal, ends just where the last direct one did, and goes through the cache."""
-    log = Log(disk)
     log.load()
     kept = log.end.copy()
     log.append(next_range(log.end, b"o" * 240))
@@ -104,13 +110,13 @@ def test_what_was_cut_off_does_not_come_back_with_the_last_page(disk: Path) -> N
     log.check()
 
 
-def test_each_block_is_read_back_while_another_reader_keeps_the_end_in_the_cache(disk: Path) -> None:
-    log, random, ending = Log(disk), Random(1), threading.Event()
+def test_each_block_is_read_back_while_another_reader_keeps_the_end_in_the_cache(log: Log) -> None:
+    random, ending = Random(1), threading.Event()
 
     def copy() -> None:
         while not ending.is_set():
             with suppress(FileNotFoundError):
-                max(disk.glob("log.*")).read_bytes()
+                max(log.directory.glob("log.*")).read_bytes()
 
     log.load()
     with ThreadPoolExecutor(1) as thread:
