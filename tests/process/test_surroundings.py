@@ -24,7 +24,7 @@ def test_an_engine_that_shares_cores_keeps_to_one_when_it_serves(tmp_path: Path)
     cores = sorted(os.sched_getaffinity(0))[:2]
     with Ensemble(1, tmp_path, ["--cpus", ",".join(map(str, cores)), "--workers", "2"]) as ensemble:
         engine = ensemble.node(1).engine_pid()
-        wait_for(lambda: os.sched_getaffinity(engine) == {cores[-1]}, 20.0, "the engine to keep to its core")
+        wait_for(lambda: os.sched_getaffinity(engine) == {cores[0]}, 20.0, "the engine to keep to its core")
 
 
 def test_the_directory_that_it_was_started_in_may_be_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
