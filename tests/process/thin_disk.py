@@ -21,15 +21,12 @@ from fastzk import Client
 from fastzk.errors import FastzkError
 from fastzk.storage.disk import RealDisk
 from fastzk.testing.ensemble import Ensemble
+from support.chaos.volumes import THIN_OPTIONS, make_thin_image, run
 
 CANNOT = 77
 POOL_MB, VOLUME_MB = 120, 100
 BIG, BIG_COUNT_MAX = 50_000, 2000
 SMALL_COUNT = 300
-
-
-def run(*command: str) -> str:
-    return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
 def prepare(pool: Path, volume: Path) -> Path:
@@ -38,10 +35,8 @@ def prepare(pool: Path, volume: Path) -> Path:
     volume.mkdir()
     run("mount", "-t", "tmpfs", "-o", f"size={POOL_MB}m", "tmpfs", str(pool))
     image = pool / "image"
-    image.write_bytes(bytes(VOLUME_MB << 20))
-    run("mkfs.ext4", "-q", "-b", "4096", "-J", "size=4", "-E", "nodiscard", str(image))
-    # The file system is to write nothing by itself while there is no room: it would give up.
-    run("mount", "-o", "loop,commit=300", str(image), str(volume))
+    make_thin_image(image, VOLUME_MB << 20)
+    run("mount", "-o", THIN_OPTIONS, str(image), str(volume))
     # What the file system needs for itself has its room; what is free has none.
     run("fstrim", str(volume))
     # One page in a request: else what fails may take the file system's own blocks with it, and nothing could be written any more.
@@ -120,7 +115,7 @@ def main(directory: Path) -> int:
     first.stop()
     node.kill9()
     run("umount", str(volume))
-    run("mount", "-o", "loop", str(image), str(volume))
+    run("mount", "-o", THIN_OPTIONS, str(image), str(volume))
     node.start()
     ensemble.wait_all_serving()
     with Client(ensemble.native_hosts) as client:

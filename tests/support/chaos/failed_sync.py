@@ -18,7 +18,7 @@ from fastzk.testing.ensemble import wait_for
 from support.chaos.cycles import await_writes, kill_at_once
 from support.chaos.nemesis import Fault
 from support.chaos.site import ChaosNode
-from support.chaos.volumes import enter_own_mounts, is_root, move_back, move_onto, run, unmount
+from support.chaos.volumes import THIN_OPTIONS, enter_own_mounts, is_root, make_thin_image, move_back, move_onto, run, unmount
 
 POOL_MB, VOLUME_MB = 120, 100
 FULL_S_MAX = 60.0
@@ -35,8 +35,7 @@ class ThinVolume:
         pool.mkdir()
         run("mount", "-t", "tmpfs", "-o", f"size={POOL_MB}m", "tmpfs", str(pool))
         try:
-            self._image.write_bytes(bytes(VOLUME_MB << 20))
-            run("mkfs.ext4", "-q", "-b", "4096", "-J", "size=4", "-E", "nodiscard", str(self._image))
+            make_thin_image(self._image, VOLUME_MB << 20)
             self._mount()
             self.trim()
         except BaseException:
@@ -44,8 +43,7 @@ class ThinVolume:
             raise
 
     def _mount(self) -> None:
-        # The file system itself writes nothing while there is no room: it would give up.
-        run("mount", "-o", "loop,commit=300", str(self._image), str(self._at))
+        run("mount", "-o", THIN_OPTIONS, str(self._image), str(self._at))
         device = run("findmnt", "-no", "SOURCE", str(self._at)).removeprefix("/dev/")
         # One page in a request: one that fails takes nothing else with it.
         Path(f"/sys/block/{device}/queue/max_sectors_kb").write_text("4")

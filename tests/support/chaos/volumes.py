@@ -12,6 +12,8 @@ from typing import Protocol, TypeVar
 
 from support.chaos.site import ChaosNode, copy_directory
 
+# While a thin volume has no room ext4 is to write nothing by itself; zeroing its inode tables would give their room away, too.
+THIN_OPTIONS = "loop,commit=300,noinit_itable"
 _CLONE_NEWNS = 0x20000
 
 
@@ -29,6 +31,15 @@ V = TypeVar("V", bound=Volume)
 def run(*command: str) -> str:
     """What a program says.  Raises CalledProcessError, or FileNotFoundError where it is not there."""
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
+
+
+def make_thin_image(image: Path, size: int) -> None:
+    """An ext4 of which every block has its room, until it is trimmed."""
+    with image.open("wb") as file:
+        file.truncate(size)
+        run("mkfs.ext4", "-q", "-b", "4096", "-J", "size=4", str(image))
+        # Afterwards: mkfs zeroes the journal by making a hole of it, and a journal that finds no room leaves all read-only.
+        os.posix_fallocate(file.fileno(), 0, size)
 
 
 def enter_own_mounts() -> None:
