@@ -57,8 +57,7 @@ def test_one_request_waits_for_a_share_of_a_flood(bench: Bench) -> None:
         before = received(bench)
         quiet.sendall(EXISTS)
         assert len(bench.answer(quiet)) == 20 + 68
-        # A turn gives the others a time, not a count: five shares on a fast processor.
-        assert received(bench) - before < CROWD // 2 * SHARE, "it has waited for a share of each"
+        assert received(bench) - before < 5 * SHARE, "the others have as many more each"
 
 
 def test_all_of_a_flood_have_their_turn(bench: Bench) -> None:

@@ -22,7 +22,7 @@ from fastzk.transport._linux cimport (
     monotonic_ms, monotonic_us, peer_text, read, recv, send, setsockopt, shutdown, sockaddr, sockaddr_storage)
 from fastzk.node.worker.tls_clients cimport SHAKES_MAX, TLS_BYTES, TLS_ENDED, TLS_FAULT, TLS_OPENED, TlsClients
 from fastzk.node.worker.peers cimport (
-    HEAVY_TIMES, HEAVY_US, LIGHT_US, has_more, has_waited, heavy_first, share_of, shows_life, take_next)
+    HEAVY_TIMES, HEAVY_US, LIGHT_US, SHARE_US, has_more, has_waited, heavy_first, share_of, shows_life, take_next)
 from fastzk.node.worker.zmtp_client cimport (
     NATIVE_BYTES, NATIVE_NOTHING, native_end, native_free, native_new, native_send, native_take)
 from libc.errno cimport EAGAIN, ECONNABORTED, EINTR, EMFILE, ENFILE, ENOBUFS, ENOMEM, errno
@@ -379,15 +379,15 @@ cdef class Loop:
 
     cdef void take_heavy(self, epoll_event *events, int heavy, int light) noexcept nogil:
         """Takes some of those that have more than a share, one share of each at a time."""
-        cdef uint64_t end_us = monotonic_us() + HEAVY_US + <uint64_t>light * LIGHT_US
+        cdef uint64_t begin_us = monotonic_us(), counted_us = 0
         cdef epoll_event event
-        while heavy and monotonic_us() < end_us:
+        while heavy and max(monotonic_us() - begin_us, counted_us) < HEAVY_US + <uint64_t>light * LIGHT_US:
             event = take_next(events, heavy, self.next_heavy)
             self.next_heavy = event.data.u64 + 1
             self.take(<int32_t>event.data.u64, event.events)
             if has_more(&self.peers[event.data.u64]):
                 event.events = EPOLLIN
-                events[heavy - 1] = event
+                events[heavy - 1], counted_us = event, counted_us + SHARE_US
             else:
                 heavy -= 1
 

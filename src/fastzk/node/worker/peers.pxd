@@ -2,9 +2,9 @@
 
     light   asks less than a share at a time, and takes its answers at once: each turn of the loop serves all of them
     heavy   has had a whole share, or more answers than its socket takes, one of the last HEAVY_TIMES: served one after the other,
-            in the order of their slots, for as long as the light ones took, and for HEAVY_US at least
+            in the order of their slots, for as long as the light ones took, and for HEAVY_US at least; a fast processor ends sooner
 
-So who asks one thing waits for a share or two of others, however many they are and whatever they have sent.
+So who asks one thing waits for no more than four shares of others, however many they are and whatever they have sent.
 
 Rule: a heavy one stays ready, since epoll tells it by levels: nothing is kept of those whose turn has not come."""
 
@@ -18,6 +18,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
 cdef enum:
     SHARE_BYTES = 8 << 10       # received at a time: some 300 reads, which take a tenth of a millisecond
+    SHARE_US = 30               # a whole one counts as so much, however fast it was served
     HEAVY_US = 100              # for the heavy ones in a turn...
     HEAVY_TIMES = 3             # so often it must ask for little to be light again
     LIGHT_US = 5                # ... and so much for each light one in it
