@@ -1,20 +1,12 @@
 """Bodies of _direct.pxd."""
 
+from fastzk.storage._statfs cimport EXT4_SUPER_MAGIC, c_statfs, fstatfs
 from libc.errno cimport EDQUOT, EINVAL, ENOMEM, ENOSPC, errno
 from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memcpy, memset
 from posix.fcntl cimport F_SETFL, O_DIRECT, fcntl
 from posix.unistd cimport pread, pwrite
 
-
-cdef extern from "<sys/vfs.h>" nogil:
-    struct c_statfs "statfs":
-        long f_type
-    int fstatfs(int fd, c_statfs *found)
-
-cdef extern from "<linux/magic.h>" nogil:
-    enum:
-        EXT4_SUPER_MAGIC
 
 cdef enum:
     USUAL_GAP_NS = 16000        # between two entries: 62,500 a second

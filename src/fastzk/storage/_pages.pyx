@@ -1,6 +1,7 @@
 """What the kernel is asked about the pages of a mapping, and whether a file has others than those in memory; and files that are in
 memory only.  Python has these only where the C library had them that it was built with, and that of uv and conda is old."""
 
+from fastzk.storage._statfs cimport RAMFS_MAGIC, TMPFS_MAGIC, c_statfs, fstatfs
 from libc.errno cimport EAGAIN, errno
 from libc.stdlib cimport calloc, free
 
@@ -8,16 +9,6 @@ from libc.stdlib cimport calloc, free
 cdef extern from "<sys/mman.h>" nogil:
     int madvise(void *at, size_t size, int advice)
     int mincore(void *at, size_t size, unsigned char *found)
-
-cdef extern from "<sys/vfs.h>" nogil:
-    struct c_statfs "statfs":
-        long f_type
-    int fstatfs(int fd, c_statfs *found)
-
-cdef extern from "<linux/magic.h>" nogil:
-    enum:
-        RAMFS_MAGIC
-        TMPFS_MAGIC
 
 cdef extern from *:
     """
