@@ -68,6 +68,10 @@ SNAPSHOT_BLOCKS = 50_000
 # Snapshots kept, with the log behind the oldest: two may be damaged, and nothing is lost.
 SNAPSHOTS_KEPT = 3
 
+# A start reads the log behind its snapshot, and before it one in so many of the entries between two: followers that were a
+# little behind get those, and not the snapshot.
+LOG_OVERLAP_PARTS = 10
+
 # A snapshot's chunk is closed when it has so much, half a millisecond of encoding; every node must take the same, since it
 # decides the file's bytes.  One record may make it larger: the largest are a znode's data, 64 MB.
 SNAPSHOT_CHUNK_BYTES = 256 << 10

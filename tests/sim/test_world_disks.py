@@ -187,6 +187,31 @@ def write_until_level(world: Calm, behind: Host) -> None:
     pytest.fail("it is not level after a minute")
 
 
+def test_a_snapshot_that_a_leader_began_with_and_cannot_read_any_more_is_replaced() -> None:
+    """The one before it is of no use to a follower: the leader has not read the log between the two."""
+
+    def scale(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=300, kept=3), 1500
+
+    world = Calm(scale)
+    while applied_index(world.leader_host()) < 940:
+        world.write(seconds=1, rate=30)
+    for host in world.hosts.values():
+        host.crash("with all others")
+    world.write(seconds=10, rate=1)
+    leader, behind = world.leader_host(), world.followers()[0]
+    store = leader.core.snapshots.store
+    *_, older, newest = store.list()
+    assert leader.core.log.first_index > older + 1
+    leader.disk.flip(store.path(newest), 500)
+    behind.crash("and loses its disk")
+    behind.wipe()
+    world.lossy.add(behind.node_id)
+    world.write(seconds=30, rate=1)
+    assert newest < applied_index(behind) < newest + 300
+    assert is_serving(behind)
+
+
 def overtaken(world: Calm) -> int:
     """Writes until the leader keeps a snapshot only because it is fetched; gives its index."""
     leader = world.leader_host().core

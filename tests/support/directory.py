@@ -60,8 +60,9 @@ class Made:
     history: int = 0
     snapshots: SnapshotStore | None = None
 
-    def recover(self, *, has_others: bool = True, nonce: int = NONCE) -> Recovered:
-        return recover(self.disk, DIRECTORY, node_id=NODE_ID, uid=UID, nonce=nonce, has_others=has_others, snapshots=self.snapshots)
+    def recover(self, *, has_others: bool = True, nonce: int = NONCE, overlap: int | None = None) -> Recovered:
+        how = {"nonce": nonce, "has_others": has_others, "snapshots": self.snapshots, "overlap": overlap}
+        return recover(self.disk, DIRECTORY, node_id=NODE_ID, uid=UID, **how)
 
     def is_whole(self, found: Recovered) -> bool:
         """Whether nothing is missing of what the node knew: a snapshot and the log behind it, the vote, the rest."""

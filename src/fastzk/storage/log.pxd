@@ -22,6 +22,7 @@ cdef class SegmentLog:
     cdef public End start
     cdef public End end
     cdef readonly list segments
+    cdef readonly list unread
     cdef readonly BlockIndex blocks
     cdef readonly unsigned long long offset
     cdef object _file

@@ -93,6 +93,8 @@ class SegmentLog:
         self.end = found.end
         # First indexes of the segment files, oldest first.
         self.segments = found.segments
+        # Of files before `start`: they wait for a start that needs an older snapshot, or for their removal.
+        self.unread = found.unread
         self.blocks = found.blocks
         # Where the writer goes on in the last segment.
         self.offset = found.offset
@@ -456,12 +458,14 @@ class LogWriter:
     def remove_before(self, index: int) -> None:
         """Queues the removal of the segments that hold nothing but entries before index.  The last one always stays."""
         log = self.log
-        removed = [s for s, following in pairwise(log.segments) if following <= index]
+        removed = [s for s, following in pairwise(log.unread + log.segments) if following <= index]
         if removed and not self._held:
-            start = log.header(log.segments[len(removed)])
-            log.blocks.keep(log.blocks.find(start.last_index + 1), len(log.blocks))
-            del log.segments[: len(removed)]
-            log.start = start
+            if (count := len(removed) - len(log.unread)) > 0:
+                start = log.header(log.segments[count])
+                log.blocks.keep(log.blocks.find(start.last_index + 1), len(log.blocks))
+                del log.segments[:count]
+                log.start = start
+            del log.unread[: len(removed)]
             self._in_flight.append(None)
             self._appender.drop(removed)
 
@@ -560,7 +564,8 @@ class LogWriter:
     def _hand_over_restart(self, cut: _Cut) -> None:
         log = self.log
         log.close()
-        removed = log.segments[::-1]
+        removed = (log.unread + log.segments)[::-1]
+        log.unread.clear()
         log.blocks.keep(0, 0)
         log.start, log.end = cut.end.copy(), cut.end.copy()
         log.segments[:] = [cut.end.last_index + 1]

@@ -6,6 +6,7 @@
 Rules:
   * All is looked at before anything is changed.  A node that has nobody to get it from changes nothing when something is lost:
     it raises, and names the file and the offset.
+  * Old segments that the snapshot covers stay unread, but only if the rest is right and fits it: no repair rests on a part.
   * Where something is lost, `rejoining` is on the disk before the first repair.  A crash at any point of this, and another
     recovery, ends in the same state or in a more careful one, never in `sound` beside a loss.
   * What is kept of a log is a prefix that is right byte for byte; what was damaged is set aside, not destroyed.
@@ -23,7 +24,7 @@ from fastzk.storage.disk import Disk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
-from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, segment_names, sorted_out
+from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, examine_from, segment_names, sorted_out
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
@@ -63,14 +64,23 @@ class Recovered:
 
 
 def recover(
-    disk: Disk, directory: str, *, node_id: int, uid: int, nonce: int, has_others: bool, snapshots: SnapshotStore | None = None
+    disk: Disk,
+    directory: str,
+    *,
+    node_id: int,
+    uid: int,
+    nonce: int,
+    has_others: bool,
+    snapshots: SnapshotStore | None = None,
+    overlap: int | None = None,
 ) -> Recovered:
     """Finds or makes a state to begin with.  Raises RecoveryRefused, or OSError.
 
-    nonce: random, for the proof of a node that loses something now; has_others: whether other nodes vote, too."""
+    nonce: random, for the proof of a node that loses something now; has_others: whether other nodes vote, too.
+    overlap: so many of the entries that the snapshot holds are wanted in the log, too; None: all that are there."""
     assert nonce, "nonce 0 is none"
     recovery = _Recovery(disk, directory, node_id, uid, has_others, snapshots)
-    recovery.look()
+    recovery.look(overlap)
     if recovery.losses and not has_others:
         raise RecoveryRefused(recovery.losses[0])
     return recovery.repair(nonce)
@@ -111,12 +121,12 @@ class _Recovery:
 
     # --- looking: nothing is changed
 
-    def look(self) -> None:
+    def look(self, overlap: int | None) -> None:
         self._look_at_soundness()
         self._look_at_vote()
         self._look_at_history()
         self._look_at_snapshots()
-        self._look_at_log()
+        self._look_at_log(overlap)
         self._judge_log()
         self._judge_reach()
 
@@ -166,7 +176,7 @@ class _Recovery:
             self.snapshot = meta
             return
 
-    def _look_at_log(self) -> None:
+    def _look_at_log(self, overlap: int | None) -> None:
         if not self.disk.exists(self.log_path):
             self.losses.append(LogDamaged(self.log_path, 0, "missing, though this node has been in use"))
             return
@@ -175,9 +185,18 @@ class _Recovery:
         except LogDamaged as damage:
             self.losses.append(damage)
             names, _ = sorted_out(self.disk.list(self.log_path))
-        self.found = examine(self.disk, self.log_path, names)
+        wanted_index = 0 if self.snapshot is None or overlap is None else self.snapshot.index - overlap
+        self.found = examine_from(self.disk, self.log_path, names, wanted_index)
+        if self.found.unread and not self._is_enough(self.found):
+            self.found = examine(self.disk, self.log_path, names)
         if self.found.damage is not None and not self._is_covered(names):
             self._lose_log_from(self.found.damage, names)
+
+    def _is_enough(self, found: Scan) -> bool:
+        """Whether this part of the log is right, and the snapshot's block is in it."""
+        if self.snapshot is None or found.damage is not None or found.end.last_index < self.snapshot.index:
+            return False
+        return _holds(SegmentLog(self.disk, self.log_path, found), self.snapshot.end)
 
     def _is_covered(self, names: list[str]) -> bool:
         """Whether a right snapshot covers all that is damaged: then the log may begin behind it."""

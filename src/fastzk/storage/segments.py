@@ -235,6 +235,8 @@ class Scan:
     end: End = field(default_factory=End)
     # First indexes of the segments, oldest first, without one that is to be removed.
     segments: list[int] = field(default_factory=list)
+    # Of those before them, which a snapshot covers and nobody has read.
+    unread: list[int] = field(default_factory=list)
     blocks: BlockIndex = field(default_factory=BlockIndex)
     # First indexes of the blocks that bring a membership.
     memberships: list[int] = field(default_factory=list)
@@ -298,6 +300,15 @@ def examine(disk: Disk, directory: str, names: list[str]) -> Scan:
             break
         finally:
             file.close()
+    return found
+
+
+def examine_from(disk: Disk, directory: str, names: list[str], index: int) -> Scan:
+    """As examine(), but segments that hold nothing but entries before index are left unread."""
+    segments = [int(name[4:], 16) for name in names]
+    first = max(bisect_right(segments, index) - 1, 0)
+    found = examine(disk, directory, names[first:])
+    found.unread = segments[:first]
     return found
 
 

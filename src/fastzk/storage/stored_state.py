@@ -32,7 +32,7 @@ from fastzk.storage.data_directory import IDENTITY_NAME, LOCK_NAME, LOG_NAME, ME
 from fastzk.storage.disk import Disk, File, RealDisk, RealFile
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
-from fastzk.storage.segments import End, LogDamaged, examine, segment_names
+from fastzk.storage.segments import End, LogDamaged, examine, examine_from, segment_names
 from fastzk.storage.shm import create_shared, map_shared
 from fastzk.storage.snapshot_file import ChunkWriter, SnapshotDamaged, SnapshotMeta, header_checksum
 from fastzk.storage.snapshots import SnapshotFiles, load_snapshot, meta_of
@@ -296,8 +296,7 @@ def _apply_log(state: StoredState, disk: Disk, log_path: str, reach: int | None)
         state.damage = LogDamaged(log_path, 0, "missing, though this node has been in use")
         return
     names, following = segment_names(disk, log_path), state.end.last_index + 1
-    first = max((place for place, name in enumerate(names) if int(name[4:], 16) <= following), default=0)
-    found = examine(disk, log_path, names[first:])
+    found = examine_from(disk, log_path, names, following)
     start = found.start.last_index
     if start >= following:
         reason = f"the log begins behind entry {start}, and no right snapshot holds what is before"

@@ -85,6 +85,10 @@ class Sharing:
                 self._due[node_id], self._offered_ms[node_id] = _Due(index), now_ms
         self._go_on()
 
+    def withheld(self) -> list[int]:
+        """Indexes of the snapshots that could not be read for somebody who needs one."""
+        return [index for index, until_ms in self._withheld_ms.items() if self._now_ms < until_ms]
+
     def fetched(self) -> list[int]:
         """Indexes of the snapshots that are being fetched: those, and the log behind them, are to be kept."""
         return sorted({fetch.index for fetch in self._fetches.values()})

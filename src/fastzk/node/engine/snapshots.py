@@ -100,6 +100,7 @@ class Snapshots:
         self._is_purge_due = True
         # The newest that this node has begun with, or has written to its end.
         self._newest_index = machine.applied_index
+        self._loaded_index = machine.applied_index  # 0: none, or it is replaced
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
         self.removed: set[int] = set()
@@ -119,6 +120,12 @@ class Snapshots:
             return False
         self._entries = self._bytes = self._blocks = 0
         return self._run is None
+
+    def replace(self, unreadable: Collection[int]) -> None:
+        """If the one that this node has begun with is among these, the next is due: the log that an older one needs may not
+        have been read (storage/recovery.py)."""
+        if self._loaded_index in unreadable:
+            self._entries, self._loaded_index = self._pace.entries, 0
 
     def needed(self) -> int | None:
         """Bytes that the log must leave free while one is under way: for its rest, and for what the tree has grown by meanwhile.

@@ -35,6 +35,7 @@ def recovered(config: NodeConfig, world: World, store: SnapshotStore) -> Recover
         nonce=world.random.getrandbits(64) | 1,
         has_others=Members.decode(world.members).membership.ids != (config.node_id,),
         snapshots=store,
+        overlap=world.pace.entries // limits.LOG_OVERLAP_PARTS,
     )
 
 
