@@ -61,8 +61,10 @@ class Made:
     snapshots: SnapshotStore | None = None
 
     def recover(self, *, has_others: bool = True, nonce: int = NONCE, overlap: int | None = None) -> Recovered:
-        how = {"nonce": nonce, "has_others": has_others, "snapshots": self.snapshots, "overlap": overlap}
-        return recover(self.disk, DIRECTORY, node_id=NODE_ID, uid=UID, **how)
+        disk, store = self.disk, self.snapshots
+        return recover(
+            disk, DIRECTORY, node_id=NODE_ID, uid=UID, nonce=nonce, has_others=has_others, snapshots=store, overlap=overlap
+        )
 
     def is_whole(self, found: Recovered) -> bool:
         """Whether nothing is missing of what the node knew: a snapshot and the log behind it, the vote, the rest."""
