@@ -62,6 +62,11 @@ def test_a_number_may_stay_with_the_old_directory() -> None:
     Simulation(43000222, events=20_000, change=only("twin", 43000222)).run()
 
 
+def test_a_leader_that_has_started_anew_hears_the_directory_that_its_log_names() -> None:
+    """The last words of the former one come after its farewell."""
+    Simulation(42097012, events=20_000).run()
+
+
 def test_the_power_goes_in_files_that_are_written_over() -> None:
     simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
     simulation.run()

@@ -84,3 +84,14 @@ def test_only_the_last_successor_of_who_is_listened_to_need_not_wait(changes: li
     for former, named in changes:
         inbound.replace(former, named)
     assert inbound.on_message(8, 6, 1, 1.1) is heard
+
+
+def test_whom_the_log_names_waits_only_while_another_speaks_without_a_pause() -> None:
+    """After a start nobody knows whom it has replaced."""
+    inbound = Inbound(named=8)
+    for tenth in range(1, 30):
+        assert inbound.on_message(UID, 5, tenth, tenth / 10) is Heard.NEXT
+        assert inbound.on_message(8, 6, tenth, tenth / 10 + 0.05) is Heard.STRANGER
+    assert inbound.on_message(9, 7, 1, 3.5) is Heard.STRANGER
+    assert inbound.on_message(8, 6, 30, 3.5) is Heard.NEXT
+    assert inbound.on_message(UID, 5, 30, 5.0) is Heard.STRANGER

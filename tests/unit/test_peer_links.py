@@ -15,6 +15,7 @@ import zmq
 from fastzk.config import Address
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.dialer import Dialer
+from fastzk.transport.inbound import NAMED_S
 from fastzk.transport.lookup import Place
 from fastzk.transport.peer_links import STRANGERS_MAX
 from support.link_head import HEAD, MAGIC, VERSION
@@ -114,6 +115,17 @@ def test_a_directory_that_the_log_names_is_heard_at_once(pair: Pair) -> None:
         dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 77, 0, 5, 1), b"of the new one"])
         assert pair.receive(pair.two, 1) == [(1, [b"of the new one"])]
     assert pair.two.directory(1) == 77
+
+
+def test_a_directory_that_was_named_before_anybody_spoke_is_heard_after_a_pause(pair: Pair) -> None:
+    pair.two.replace_directory(1, 0, 77)
+    pair.send(pair.one, 2, b"last words of the former one")
+    pair.receive(pair.two, 1)
+    paused_s = time.monotonic() + NAMED_S
+    pair.until(lambda: time.monotonic() > paused_s)
+    with bare(pair) as dealer:
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 77, 0, 5, 1), b"of the new one"])
+        assert pair.receive(pair.two, 1) == [(1, [b"of the new one"])]
 
 
 def test_what_an_earlier_version_would_complain_of_is_not_sent_to_it(pair: Pair) -> None:

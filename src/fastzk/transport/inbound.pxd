@@ -12,5 +12,6 @@ cdef class Inbound:
     cdef unsigned long long _sequence
     cdef double _taken_s
     cdef list _retired
+    cdef readonly unsigned long long named
 
     cpdef on_message(self, unsigned long long uid, unsigned long long incarnation, unsigned long long sequence, double now_s)

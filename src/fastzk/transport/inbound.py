@@ -1,7 +1,7 @@
 """What a node takes in of another's link, by the numbers in the head of each message: sans-IO, so a simulation runs it, too.
 
     uid          of the sender's data directory: while one node of a number is alive, another that calls itself so is not heard,
-                 unless the log has put it in that one's place
+                 unless the log has put it in that one's place; and the one that the log names waits only for a short pause
     incarnation  random for each process: what comes of an older one is an echo, and dropped
     sequence     1, 2, 3... of one incarnation: a hole is seen, what is repeated or late is dropped
 
@@ -18,6 +18,8 @@ import cython
 
 # So long must a node be silent, or have closed its link, before one with another data directory may take its number.
 SUCCESSION_S = 10.0
+# The same, for the one that the log names.  Not at once: the log may be old, and the other one the leader that brings the new.
+NAMED_S = 0.5
 HEARD_S = 2.0
 RETIRED_MAX = 64
 
@@ -50,6 +52,7 @@ class Inbound:
     _sequence: int = 0
     _taken_s: float = 0.0  # when something was last taken in
     _retired: list[int] = field(default_factory=list)  # incarnations that were replaced
+    named: int = 0  # the directory that the log names; 0: none
 
     def close(self) -> None:
         """Its process is gone: one with another directory may take its place."""
@@ -58,6 +61,7 @@ class Inbound:
     def replace(self, former: int, named: int) -> None:
         """The log names another directory for this node than it did; 0: none.  If it is the one that is listened to whose place is
         taken, the new one need not wait.  A node that is catching up meets changes of long ago, which say nothing of today."""
+        self.named = named
         if former == self._succession[1]:
             self._succession = (0, 0)
         if former in (self.uid, self._successor):
@@ -66,8 +70,8 @@ class Inbound:
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
         if self.uid and uid != self.uid:
-            is_named = uid != 0 and (uid == self._successor or (self.uid, uid) == self._succession)
-            is_free = is_named or now_s - self.heard_s >= SUCCESSION_S
+            is_successor = uid != 0 and (uid == self._successor or (self.uid, uid) == self._succession)
+            is_free = is_successor or now_s - self.heard_s >= (NAMED_S if uid and uid == self.named else SUCCESSION_S)
             # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
             if not is_free or now_s == self._taken_s:
                 return STRANGER

@@ -22,6 +22,7 @@ cdef class Links:
     cdef readonly AckSender acks
     cdef long long _prepared_for
     cdef dict _inbound
+    cdef dict _named
     cdef dict _lost
     cdef dict _holes
     cdef readonly bint has_lost

@@ -89,6 +89,7 @@ class Links:
         self.acks = AckSender()
         self._prepared_for = 0
         self._inbound: dict[int, Inbound] = {}
+        self._named: dict[int, int] = {}  # the directories that the log names, by node
         # Nodes whose link was closed by them since the last take_lost(): a killed process closes its sockets at once.
         self._lost: dict[int, None] = {}
         # Nodes from which a message is missing since the last take_holes().
@@ -133,6 +134,7 @@ class Links:
 
     def replace_directory(self, peer: int, former: int, named: int) -> None:
         """The log names another data directory for a node than it did."""
+        self._named[peer] = named
         if peer in self._inbound:
             self._inbound[peer].replace(former, named)
 
@@ -497,7 +499,7 @@ class Links:
             self._heard_history = history
         inbound = self._inbound.get(sender)
         if inbound is None:
-            inbound = self._inbound[sender] = Inbound()
+            inbound = self._inbound[sender] = Inbound(named=self._named.get(sender, 0))
         found = inbound.on_message(head.uid, head.incarnation, head.sequence, now_s)
         if found is STRANGER:
             until = f"until it has been silent for {SUCCESSION_S:g} s, as a node is that was replaced"

@@ -97,6 +97,7 @@ class Host:
         self.acks = None  # the log thread is simulated, too
         self._sequences: dict[int, int] = {}
         self._inbound: dict[int, Inbound] = {}
+        self._named: dict[int, int] = {}
         self._messages: deque[tuple[int, int, list[bytes]]] = deque()
         self._said: deque[tuple[SimWorker, int, int, int, bytes]] = deque()
         self._lost: dict[int, None] = {}
@@ -484,6 +485,7 @@ class Host:
         self._targets = [node_id for node_id in addresses if node_id != self.node_id and node_id in self.world.hosts]
 
     def replace_directory(self, node_id: int, former: int, named: int) -> None:
+        self._named[node_id] = named
         self._inbound.get(node_id, Inbound()).replace(former, named)
 
     def set_history(self, history: int) -> None:
@@ -506,7 +508,7 @@ class Host:
         if self._history and history and history != self._history:
             self.world.count("other history")
             return False
-        inbound = self._inbound.setdefault(sender, Inbound())
+        inbound = self._inbound.setdefault(sender, Inbound(named=self._named.get(sender, 0)))
         found = inbound.on_message(uid, incarnation, sequence, self.world.heap.now_us / 1_000_000)
         if found is Heard.STRANGER:
             self.world.count("other directory")

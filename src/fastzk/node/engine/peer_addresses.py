@@ -31,6 +31,8 @@ class PeerAddresses:
         # Those for which --peers counts in spite of the log.
         self._as_given: set[int] = set()
         _refuse_to_be_alone(config, logged_members.in_force)
+        for node_id, directory in logged_members.in_force.directories.items():
+            nodes.replace_directory(node_id, 0, directory)
         self._tell()
 
     @property
