@@ -139,6 +139,7 @@ def test_a_core_that_has_just_gone_ends_no_process() -> None:
 def test_who_waits_for_its_core_is_let_go(monkeypatch: pytest.MonkeyPatch) -> None:
     affinity_of = os.sched_getaffinity
     allow(monkeypatch, REAL[0], 1000)
+    monkeypatch.setattr(cores, "LOOK_S", 0.01)
     node = Cores(config(), 0)
     with child(BUSY) as engine, child(IDLE) as worker, child(BUSY) as stranger:
         for pid in (engine, worker, stranger):
@@ -153,6 +154,17 @@ def test_who_waits_for_its_core_is_let_go(monkeypatch: pytest.MonkeyPatch) -> No
 
         wait_for(is_let_go, 20.0, "the engine to be let go, which shares its core with a stranger")
         assert affinity_of(engine) == {REAL[0]}
+
+
+def test_a_busy_moment_at_the_start_takes_nobodys_core(monkeypatch: pytest.MonkeyPatch) -> None:
+    allow(monkeypatch, 4, 6)
+    monkeypatch.setattr(cores, "pin", lambda *arguments: None)
+    waited_ns = iter((0, 50_000_000))
+    monkeypatch.setattr(cores, "_waited_ns", lambda pid: next(waited_ns))
+    node = Cores(config(), 0)
+    for _ in range(2):
+        node.look({"engine": 10})
+    assert node.of("engine") == [4]
 
 
 @pytest.mark.parametrize("is_pinned", [False, True])

@@ -98,8 +98,9 @@ class Cores:
         """Whether somebody else uses a core of ours."""
         before, self._waited_ns = self._waited_ns, {pid: _waited_ns(pid) for pid in processes.values()}
         since_ns, self._looked_ns = self._looked_ns, time.monotonic_ns()
+        passed_ns = max(self._looked_ns - since_ns, LOOK_S * 1e9)  # a look comes early when the node begins to serve
         for name, pid in processes.items():
-            part = (self._waited_ns[pid] - before.get(pid, self._waited_ns[pid])) / (self._looked_ns - since_ns)
+            part = (self._waited_ns[pid] - before.get(pid, self._waited_ns[pid])) / passed_ns
             has_own = len(self.of(name)) == 1
             if has_own and part > WAITING_MAX and self._is_pinned:
                 logger.info("%s waited for core %s %.0f%% of the time: others use it, too", name, self.of(name)[0], 100 * part)
