@@ -18,7 +18,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import SegmentLog
-from fastzk.storage.segments import scan
+from fastzk.storage.segments import examine_from, scan, segment_names
 from fastzk.storage.shm import create_shared, map_shared
 from fastzk.storage.snapshots import SnapshotStore
 from figures import Book, Condition, Figure
@@ -66,9 +66,10 @@ def note_parts(book: Book, data: Path, conditions: Mapping[str, Condition]) -> N
     command = [sys.executable, "-c", "import fastzk.node.main"]
     timed("python with its modules", lambda: subprocess.run(command, check=True))
     disk = RealDisk()
-    timed("scan of the log", lambda: scan(disk, f"{data}/log"))
     store = SnapshotStore(disk, f"{data}/snapshots")
     index = store.list()[-1]
+    wanted_index = index - limits.SNAPSHOT_ENTRIES // limits.LOG_OVERLAP_PARTS
+    timed("scan of the log", lambda: examine_from(disk, f"{data}/log", segment_names(disk, f"{data}/log"), wanted_index))
     timed("verify", lambda: store.verify(index))
     arena = Arena.create(map_shared(create_shared("bench", limits.ARENA_BYTES), limits.ARENA_BYTES, is_writable=True))
     timed("load", lambda: store.load(index, arena))
