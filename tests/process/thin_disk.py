@@ -16,11 +16,14 @@ import sys
 from pathlib import Path
 
 import pytest
+from test_log_direct import Log
 
 from fastzk import Client
 from fastzk.errors import FastzkError
 from fastzk.storage.disk import RealDisk
+from fastzk.storage.log import LogFailed, SegmentLog
 from fastzk.testing.ensemble import Ensemble
+from support.blocks import same
 from support.chaos.volumes import THIN_OPTIONS, make_thin_image, run
 
 CANNOT = 77
@@ -74,6 +77,26 @@ def check_room_set_aside(pool: Path, volume: Path) -> None:
     assert path.read_bytes() == kept.ljust(1 << 20, b"\0") + kept
 
 
+def check_direct_write(pool: Path, volume: Path) -> None:
+    """Under full load the device refuses the write itself, which begins in a page with acknowledged blocks."""
+    (volume / "direct").mkdir()
+    log = Log(volume / "direct")
+    log.load()
+    log.load()
+    assert not log.is_last_cached()
+    acknowledged = list(log.ranges)
+    filler = fill(pool)
+    with pytest.raises(LogFailed):  # noqa: PT012
+        while True:
+            log.load()
+            acknowledged = list(log.ranges)
+    with pytest.raises(LogFailed):
+        log.writer.close()
+    log.log.close()
+    filler.unlink()
+    assert same(SegmentLog.open(RealDisk(), str(log.directory)).ranges(1), acknowledged)
+
+
 def write_until_it_fails(client: Client) -> set[str]:
     """Names of the znodes that were acknowledged."""
     acknowledged: set[str] = set()
@@ -125,6 +148,7 @@ def main(directory: Path) -> int:
     run("sync", "-f", str(volume))
     run("fstrim", str(volume))
     check_room_set_aside(pool, volume)
+    check_direct_write(pool, volume)
     return 1 if lost else 0
 
 

@@ -3,7 +3,7 @@
 Method: worlds in which the operator is busy, with lost disks or one thing that lasts; and what those have found, told directly."""
 
 import pytest
-from calm import is_serving
+from calm import Calm, is_serving
 
 from fastzk.raft.membership import Membership
 from fastzk.raft.settings import Limits
@@ -87,3 +87,14 @@ def test_a_block_must_be_held_by_a_quorum_that_may_have_committed_it() -> None:
     assert not quorums.is_quorum({1, 2}), "by a leader that has been outlived"
     quorums.led(8, Membership((3, 4, 5)))
     assert quorums.is_quorum({4, 5})
+
+
+def test_a_node_that_hears_a_former_directory_first_follows_its_leader_soon() -> None:
+    world = Calm()
+    world.write(seconds=5, rate=5)
+    leader, host = world.leader_host(), world.followers()[0]
+    host.crash("for a moment")
+    host.start()
+    assert host._accepts(leader.node_id, (leader.uid ^ 1, 0, 5, 1, []))
+    world.run_for(2)
+    assert is_serving(host)
