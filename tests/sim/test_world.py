@@ -67,6 +67,11 @@ def test_a_leader_that_has_started_anew_hears_the_directory_that_its_log_names()
     Simulation(42097012, events=20_000).run()
 
 
+def test_no_copy_is_put_back_over_a_vote_whose_winner_still_waits_for_its_disk() -> None:
+    """That is beyond the promise, though the winner takes itself for the leader already."""
+    Simulation(42099214, events=20_000).run()
+
+
 def test_the_power_goes_in_files_that_are_written_over() -> None:
     simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
     simulation.run()

@@ -164,6 +164,8 @@ class Hardships:
             return
         if host.uid != uid:
             return  # the number has another directory by now, and ends the former one for good: see _begin_twin()
+        if self._world.is_undecided(host):
+            return  # the copy would vote again, and nobody could know: consensus.md, Older copies
         host.crash("and an old copy of its directory is put back")
         self._nemesis.say("old copy", f"{host.node_id}: has an old copy of its directory")
         self._world.lossy.add(host.node_id)

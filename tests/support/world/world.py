@@ -365,6 +365,11 @@ class Simulation:
             self.count("snapshot loaded")
             self.judge.on_start(host.node_id, host.core.machine)
 
+    def is_undecided(self, host: Host) -> bool:
+        """Whether a node has voted for another in an epoch that nobody has opened yet."""
+        peer = host.core.peer if host.core is not None else None
+        return peer is not None and peer.vote not in (None, host.node_id) and peer.epoch not in self._leaders
+
     def leads(self, host: Host, epoch: int) -> None:
         """A node has won an epoch, and opens it."""
         self._led_us = self.heap.now_us
