@@ -4,7 +4,7 @@
     heavy   has had a whole share, or more answers than its socket takes, one of the last HEAVY_TIMES: served one after the other,
             in the order of their slots, for as long as the light ones took, and for HEAVY_US at least; a fast processor ends sooner
 
-So who asks one thing waits for no more than four shares of others, however many they are and whatever they have sent.
+So who asks one thing waits for some four shares of others, however many they are and whatever they have sent.
 
 Rule: a heavy one stays ready, since epoll tells it by levels: nothing is kept of those whose turn has not come."""
 
