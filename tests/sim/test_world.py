@@ -67,6 +67,10 @@ def test_a_leader_that_has_started_anew_hears_the_directory_that_its_log_names()
     Simulation(42097012, events=20_000).run()
 
 
+def test_a_snapshot_gets_to_a_follower_though_its_leader_s_disk_turns_slow() -> None:
+    Simulation(42104462, events=20_000).run()
+
+
 def test_no_copy_is_put_back_over_a_vote_whose_winner_still_waits_for_its_disk() -> None:
     """That is beyond the promise, though the winner takes itself for the leader already."""
     Simulation(42099214, events=20_000).run()

@@ -212,6 +212,28 @@ def test_a_snapshot_that_a_leader_began_with_and_cannot_read_any_more_is_replace
     assert is_serving(behind)
 
 
+def test_a_leader_s_only_snapshot_is_replaced_whenever_it_rots_but_not_without_a_pause() -> None:
+    def scale(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=500, kept=1), 1500
+
+    world = Calm(scale)
+    while applied_index(world.leader_host()) < 540:
+        world.write(seconds=1, rate=30)
+    leader, behind = world.leader_host(), world.followers()[0]
+    store = leader.core.snapshots.store
+    for is_at_once in (True, False):
+        (only,) = store.list()
+        leader.disk.flip(store.path(only), 500)
+        behind.crash("and loses its disk")
+        behind.wipe()
+        world.lossy.add(behind.node_id)
+        world.write(seconds=20, rate=1)
+        assert is_serving(behind) == is_at_once
+    world.write(seconds=40, rate=1)
+    assert is_serving(behind)
+    assert applied_index(behind) < 1000
+
+
 def overtaken(world: Calm) -> int:
     """Writes until the leader keeps a snapshot only because it is fetched; gives its index."""
     leader = world.leader_host().core

@@ -12,6 +12,7 @@ import pytest
 
 from fastzk import limits
 from fastzk._core.tree.namespace import format_tree
+from fastzk.node.engine import sharing
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.fetching import SAID_MS, Fetching
 from fastzk.node.engine.sharing import BEGIN_MS, RETRY_MS, Sharing
@@ -162,6 +163,17 @@ def test_a_leader_that_cannot_read_its_newest_snapshot_offers_the_one_before(is_
     assert two.source.open_count == 0
 
 
+def test_what_rots_after_it_was_checked_is_not_fetched_for_ever() -> None:
+    two = Two()
+    two.sharing.on_message(OTHER, Ask(NEWER, 0, len(two.content(NEWER))))
+    two.wait_for_disks()
+    two.on_way.clear()
+    two.source.flip(two.offered.path(NEWER), 3 * CHUNK_BYTES)
+    assert not two.offer()
+    assert two.offer()
+    assert two.store.list() == [OLDER]
+
+
 @pytest.mark.parametrize("code", [errno.EACCES, errno.EMFILE, errno.EIO])
 def test_a_leader_that_cannot_open_its_newest_snapshot_offers_the_one_before(code: int, caplog: pytest.LogCaptureFixture) -> None:
     two = Two()
@@ -198,6 +210,34 @@ def test_two_that_fetch_different_snapshots_cost_no_more_than_each_alone() -> No
             two.wait_for_disks()
             assert two.on_way.pop() == two.piece(index, offset)
     assert two.source.read_by.total() < 2 * 2.1 * size  # checked once, and read once
+
+
+@pytest.mark.parametrize("pieces", [1, 2.5, 4])
+def test_what_was_read_ahead_and_an_offer_that_is_repeated_wait_for_no_disk(pieces: float, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sharing, "AHEAD_BYTES", int(pieces * CHUNK_BYTES))
+    two = Two()
+    for number, offset in enumerate(range(0, len(two.content(NEWER)) - CHUNK_BYTES, CHUNK_BYTES)):
+        two.sharing.on_message(FOLLOWER, Ask(NEWER, offset, CHUNK_BYTES))
+        assert two.tasks.is_busy == (number % int(pieces) == 0)
+        two.wait_for_disks()
+        assert two.on_way.pop() == two.piece(NEWER, offset)
+        two.sharing.tick(number * sharing.OFFER_MS, [FOLLOWER])
+        offer = two.on_way.pop()
+        assert (offer.index, offer.size) == (NEWER, len(two.content(NEWER)))
+    two.sharing.on_message(FOLLOWER, Ask(NEWER, 0, CHUNK_BYTES))
+    two.wait_for_disks()
+    assert list(two.on_way) == [two.piece(NEWER, 0)]
+
+
+def test_what_was_read_ahead_is_sent_no_faster_than_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sharing, "SHARE_BYTES", 2 * CHUNK_BYTES)
+    two = Two()
+    for number in range(3):
+        two.sharing.on_message(FOLLOWER, Ask(NEWER, number * CHUNK_BYTES, CHUNK_BYTES))
+        two.wait_for_disks()
+    assert len(two.on_way) == 2
+    two.sharing.tick(1, [])
+    assert two.on_way.pop() == two.piece(NEWER, 2 * CHUNK_BYTES)
 
 
 def test_who_goes_on_far_into_a_snapshot_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:

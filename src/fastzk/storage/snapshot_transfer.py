@@ -44,9 +44,9 @@ class Upload:
         self._check(min(offset, self._checked + CHECKED_BYTES))
         return self._checked >= min(offset, self.size) or self.damage is not None
 
-    def read(self, offset: int, size: int) -> bytes:
-        """Up to `size` bytes, at most SNAPSHOT_PIECE_BYTES of them; fewer at the end, and before damage."""
-        end = min(offset + min(size, limits.SNAPSHOT_PIECE_BYTES), self.size)
+    def read(self, offset: int, size: int, ahead: int = 0) -> bytes:
+        """Up to `size` bytes, at most SNAPSHOT_PIECE_BYTES of them, and `ahead` more; fewer at the end, and before damage."""
+        end = min(offset + min(size, limits.SNAPSHOT_PIECE_BYTES) + ahead, self.size)
         if offset < 0 or size < 0:
             return b""
         self._check(end)

@@ -5,6 +5,7 @@ snapshots are taken would never get level.  So the leader keeps it, and the log 
 and its own disk has room (snapshots.py).
 Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
 Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py), for one node after the other.
+That thread has other work, for which a slow disk takes long: so several pieces are read at a time, and those wait for it no more.
 Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
 
 from __future__ import annotations
@@ -29,6 +30,8 @@ BEGIN_MS = 5000
 # A snapshot that the system has refused to open or to read is not offered for so long.
 RETRY_MS = 30_000
 SHARE_BYTES = 8 << 20
+# Read at a time for one node, and held until it asks for them.
+AHEAD_BYTES = 4 << 20
 
 logger = logging.getLogger("fastzk.snapshots")
 
@@ -42,6 +45,16 @@ class _Fetch:
     offset: int = -1
     moved_ms: int = 0
     is_whole: bool = False  # all of it was sent
+    offer: Offer | None = None  # None: nothing was read yet
+    # What was read last, and where.
+    held: bytes = b""
+    held_offset: int = 0
+
+    def piece(self, ask: Ask) -> bytes:
+        """What is asked for, if all of it is held."""
+        at = ask.offset - self.held_offset
+        is_held = self.offer is not None and at >= 0 and at + min(ask.size, self.offer.size - ask.offset) <= len(self.held)
+        return self.held[at : at + ask.size] if is_held else b""
 
 
 class _Due(NamedTuple):
@@ -63,6 +76,8 @@ class Sharing:
         self._fetches: dict[int, _Fetch] = {}
         # Until when a snapshot is not offered: for ever, if it is damaged.
         self._withheld_ms: dict[int, float] = {}
+        # Snapshots that are to be opened and checked anew: they may have rotted since.
+        self._doubted: set[int] = set()
         self._now_ms = 0
         # Bytes that were sent since the last tick.
         self._shared = 0
@@ -96,16 +111,20 @@ class Sharing:
     def on_message(self, sender: int, ask: Ask) -> None:
         """Somebody wants a piece, and no longer what he wanted before."""
         self._due[sender] = _Due(ask.index, ask)
-        fetch = self._fetches.get(sender)
-        if (fetch is None or fetch.index != ask.index) and ask.index in self._store.list():
+        fetch = self._fetch_of(sender, ask.index)
+        if fetch is None and ask.index in self._store.list():
             fetch = self._fetches[sender] = _Fetch(ask.index, self._now_ms)
-        if fetch is not None and fetch.index == ask.index and ask.offset > fetch.offset:
+        if fetch is not None and fetch.is_whole:  # he has had all, and may have found it damaged
+            fetch.is_whole = False
+            self._doubted.add(ask.index)
+        if fetch is not None and ask.offset > fetch.offset:
             fetch.offset, fetch.moved_ms = ask.offset, self._now_ms
         self._go_on()
 
     def close(self) -> None:
         """Nothing more is begun; the files are closed when the thread is done."""
         self._due.clear()
+        self._doubted.clear()
         self._files.do(partial(self._close_all_but, ()))
 
     def _to_offer(self, node_id: int) -> int:
@@ -120,15 +139,38 @@ class Sharing:
         return max(right, default=0)
 
     def _go_on(self) -> None:
+        for node_id, due in [*self._due.items()]:
+            if self._shared < SHARE_BYTES and self._answer_from_memory(node_id, due):
+                del self._due[node_id]
         if self._is_at_work:
             return
-        if self._due and self._shared < SHARE_BYTES:
+        if self._doubted:
+            self._is_at_work = True
+            self._files.do(partial(self._close_all_but, self._uploads.keys() - self._doubted), self._end)
+            self._doubted.clear()
+        elif self._due and self._shared < SHARE_BYTES:
             node_id, due = next(iter(self._due.items()))
             self._is_at_work = True
             self._files.do(partial(self._read, due), partial(self._answer, node_id, due))
         elif self._uploads and self._uploads.keys() - self.fetched():
             self._is_at_work = True
             self._files.do(partial(self._close_all_but, self.fetched()), self._end)
+
+    def _fetch_of(self, node_id: int, index: int) -> _Fetch | None:
+        fetch = self._fetches.get(node_id)
+        return fetch if fetch is not None and fetch.index == index else None
+
+    def _answer_from_memory(self, node_id: int, due: _Due) -> bool:
+        """False: it takes the disk."""
+        fetch = self._fetch_of(node_id, due.snapshot)
+        if fetch is None or fetch.offer is None:
+            return False
+        if due.ask is None:
+            self._send(node_id, fetch.offer)
+            return True
+        if data := fetch.piece(due.ask):
+            self._send_piece(node_id, due.ask, data)
+        return bool(data)
 
     def _answer(self, node_id: int, due: _Due, error: Exception | None) -> None:
         """The thread has done what it could for a node."""
@@ -141,21 +183,26 @@ class Sharing:
             del self._due[node_id]
             if data is None:
                 self._due[node_id] = due  # the others first
-        if ask is not None:
-            self._send_piece(node_id, ask, data, upload)
-        elif upload is not None and error is None:
-            self._send(node_id, Offer(index, upload.size, upload.identity))
+        offer = Offer(index, upload.size, upload.identity) if upload is not None and error is None else None
+        fetch = self._fetch_of(node_id, index)
+        if ask is None:
+            if offer is not None:
+                self._send(node_id, offer)
+        elif data is not None:
+            if fetch is not None:
+                fetch.offer, fetch.held, fetch.held_offset = offer, data, ask.offset
+            self._send_piece(node_id, ask, data[: ask.size])
+        elif fetch is not None:
+            fetch.moved_ms = self._now_ms  # it is this node that takes its time
         self._end(None)
 
-    def _send_piece(self, node_id: int, ask: Ask, data: bytes | None, upload: Upload | None) -> None:
-        fetch = self._fetches.get(node_id)
-        if fetch is not None and fetch.index == ask.index:
-            fetch.is_whole = bool(data) and upload is not None and ask.offset + ask.size >= upload.size
-            if data is None:
-                fetch.moved_ms = self._now_ms  # it is this node that takes its time
-        if data is not None:
-            self._send(node_id, Piece(ask.index, ask.offset, data))
-            self._shared += len(data)
+    def _send_piece(self, node_id: int, ask: Ask, data: bytes) -> None:
+        if (fetch := self._fetch_of(node_id, ask.index)) is not None:
+            fetch.is_whole = bool(data) and fetch.offer is not None and ask.offset + len(data) == fetch.offer.size
+            if fetch.is_whole:
+                fetch.held = b""
+        self._send(node_id, Piece(ask.index, ask.offset, data))
+        self._shared += len(data)
 
     def _withhold(self, index: int, fault: Exception) -> None:
         if not isinstance(fault, SnapshotDamaged | OSError):
@@ -187,7 +234,7 @@ class Sharing:
             return
         try:
             if upload.check_towards(ask.offset):
-                self._data = upload.read(ask.offset, ask.size)
+                self._data = upload.read(ask.offset, ask.size, ahead=AHEAD_BYTES - ask.size)
         except OSError:
             self._uploads.pop(index).close()  # its check cannot go on
             raise

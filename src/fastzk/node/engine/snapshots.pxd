@@ -24,7 +24,7 @@ cdef class Snapshots:
     cdef long long _blocks
     cdef bint _is_purge_due
     cdef long long _newest_index
-    cdef long long _loaded_index
+    cdef long long _replaced_ms
     cdef long long _thrifty_bytes
     cdef bint _is_urgent
     cdef long long _begun_bytes

@@ -36,6 +36,7 @@ from fastzk.storage.snapshots import SnapshotJob, SnapshotStore, meta_of
 
 CHAIN_BYTES = 8
 FILE_BYTES = 256 << 10  # of a file system's own, for a large file
+REPLACE_MS = 60_000  # from one that is taken for an unreadable one to the next: it may fare no better
 
 logger = logging.getLogger("fastzk.snapshots")
 
@@ -100,7 +101,7 @@ class Snapshots:
         self._is_purge_due = True
         # The newest that this node has begun with, or has written to its end.
         self._newest_index = machine.applied_index
-        self._loaded_index = machine.applied_index  # 0: none, or it is replaced
+        self._replaced_ms = -REPLACE_MS
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
         self.removed: set[int] = set()
@@ -121,11 +122,11 @@ class Snapshots:
         self._entries = self._bytes = self._blocks = 0
         return self._run is None
 
-    def replace(self, unreadable: Collection[int]) -> None:
-        """If the one that this node has begun with is among these, the next is due: the log that an older one needs may not
-        have been read (storage/recovery.py)."""
-        if self._loaded_index in unreadable:
-            self._entries, self._loaded_index = self._pace.entries, 0
+    def replace(self, unreadable: Collection[int], now_ms: int) -> None:
+        """If the newest is among these, the next is due: there may be no older one, or the log that it needs may not have been
+        read (storage/recovery.py)."""
+        if self._newest_index in unreadable and now_ms - self._replaced_ms >= REPLACE_MS:
+            self._entries, self._replaced_ms = self._pace.entries, now_ms
 
     def needed(self) -> int | None:
         """Bytes that the log must leave free while one is under way: for its rest, and for what the tree has grown by meanwhile.

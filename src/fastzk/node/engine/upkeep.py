@@ -56,7 +56,7 @@ class Upkeep:
         """Moves the transfers on."""
         self._fetching.tick(now_ms, self._machine.applied_index)
         self._sharing.tick(now_ms, self._peer.behind(), self._snapshots.removed)
-        self._snapshots.replace(self._sharing.withheld())
+        self._snapshots.replace(self._sharing.withheld(), now_ms)
 
     def look_at_disk(self) -> bool:
         """True when the other nodes are to hear at once how much room it has."""
