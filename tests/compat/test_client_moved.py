@@ -4,6 +4,7 @@ a watch is told once, and no listener hears anything.
 Method: two real workers that believe to have ten thousand clients each, and that another node has none.  That node is themselves:
 so they send their only client to one another, four times a second."""
 
+import contextlib
 import itertools
 import tempfile
 import threading
@@ -13,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from fastzk import Client
+from fastzk.client import following
 from fastzk.config import Address, NodeConfig
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState
@@ -20,6 +22,7 @@ from fastzk.node.admin.counter_page import SLOT_COUNTERS, WORKER_NAMES
 from fastzk.node.engine.client_counts import ClientCounts
 from fastzk.testing.ensemble import wait_for
 from fastzk.wire.maintenance_messages import Load
+from support import _tree as tree
 from support.engine import TinyEngine
 
 MOVES = 4
@@ -83,3 +86,22 @@ def test_a_client_that_works_is_moved_again_and_again(crowded: TinyEngine) -> No
         client.delete("/done")
         assert len(events) == 1
         assert states == []
+
+
+def test_workers_hear_of_other_nodes_in_the_midst_of_a_write(crowded: TinyEngine, monkeypatch: pytest.MonkeyPatch) -> None:
+    """They cannot read the tree then, where the others' ports with TLS stand."""
+    monkeypatch.setattr(following, "FOLLOW_S", 2 * WAIT_S)  # who waits for an answer is not moved
+    machine, moved = crowded.machine, []
+
+    def write_slowly() -> None:
+        tree.write_begin(crowded.arena)
+        believe(crowded)
+        with contextlib.suppress(TimeoutError):
+            moved.append(wait_for(lambda: moves(crowded), WAIT_S, "a move"))
+        tree.write_end(crowded.arena, machine.applied_zxid, machine.applied_index, machine.applied_time_ms)
+
+    with Client(crowded.native_host, timeout=20.0) as client:
+        client.create("/here")
+        crowded.do(write_slowly)
+        assert moved
+        assert client.exists("/here")

@@ -53,9 +53,9 @@ class TinyEngine:
         self.stats_fd = create_shared("test-stats", STATS_BYTES)
         self.stats = StatsPage(self.stats_fd)
         self._read_only_fd = reopen_read_only(self.arena_fd)
-        arena = Arena.create(map_shared(self.arena_fd, ARENA_BYTES, is_writable=True))
-        format_tree(arena)
-        self.machine = Machine(arena, 1)
+        self.arena = Arena.create(map_shared(self.arena_fd, ARENA_BYTES, is_writable=True))
+        format_tree(self.arena)
+        self.machine = Machine(self.arena, 1)
         self.round = 1
         self.status = NodeStatus(1, 1, STANDALONE, True)
         self.is_applying = True  # False: writes are dropped, as by a node without a leader

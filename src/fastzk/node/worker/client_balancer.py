@@ -49,6 +49,8 @@ class ClientBalancer:
         self._place = place
         self._is_closing = is_closing
         self._reader = BoardReader(page)
+        # By node.  Ports with TLS are told once, in the tree, to clients and to us.
+        self._doors: dict[int, Doors] = {}
         self._pace = Pace(limits.MOVES_SHARE)
         # Clients asked to move since this node had clearly more than another.
         self._moved = 0
@@ -85,11 +87,10 @@ class ClientBalancer:
         places = self._reader.news()
         if places is None:
             return
-        with contextlib.suppress(BlockingIOError):  # the arena's writer was faster; there is news again soon
-            # Ports with TLS are told once, to clients and to us.
-            doors = doors_in(config_text(self._arena))
-            told = [(load, native, str(doors.get(node_id, Doors()).tls or "")) for load, native, node_id in places]
-            self._server.placement.know(told)
+        with contextlib.suppress(BlockingIOError):  # the engine is writing: they stay as they were until the next news
+            self._doors = doors_in(config_text(self._arena))
+        told = [(load, native, str(self._doors.get(node_id, Doors()).tls or "")) for load, native, node_id in places]
+        self._server.placement.know(told)
 
     def _natives(self) -> int:
         return self._page.worker(self._place)["native_connections"]
