@@ -95,3 +95,14 @@ def test_whom_the_log_names_waits_only_while_another_speaks_without_a_pause() ->
     assert inbound.on_message(9, 7, 1, 3.5) is Heard.STRANGER
     assert inbound.on_message(8, 6, 30, 3.5) is Heard.NEXT
     assert inbound.on_message(UID, 5, 30, 5.0) is Heard.STRANGER
+
+
+def test_an_old_log_keeps_out_the_new_directory_no_longer_than_it_is_old() -> None:
+    """It names the replaced one, which still runs, and gets in when the new one pauses."""
+    inbound = Inbound(named=UID)
+    assert inbound.on_message(8, 6, 1, 1.0) is Heard.NEXT
+    assert inbound.on_message(UID, 5, 1, 1.0 + inbound.pause_s(UID)) is Heard.NEXT
+    assert inbound.on_message(8, 6, 2, 5.0) is Heard.STRANGER
+    inbound.replace(UID, 8)
+    assert inbound.on_message(8, 6, 3, 5.1) is Heard.BEHIND_A_HOLE
+    assert inbound.on_message(UID, 5, 2, 8.0) is Heard.STRANGER

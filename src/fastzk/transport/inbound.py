@@ -67,11 +67,15 @@ class Inbound:
         if former in (self.uid, self._successor):
             self._successor, self._succession = named, (former, named)
 
+    def pause_s(self, uid: int) -> float:
+        """For how long the one that is listened to must be silent before this directory is heard."""
+        return NAMED_S if uid and uid == self.named else SUCCESSION_S
+
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
         if self.uid and uid != self.uid:
             is_successor = uid != 0 and (uid == self._successor or (self.uid, uid) == self._succession)
-            is_free = is_successor or now_s - self.heard_s >= (NAMED_S if uid and uid == self.named else SUCCESSION_S)
+            is_free = is_successor or now_s - self.heard_s >= self.pause_s(uid)
             # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
             if not is_free or now_s == self._taken_s:
                 return STRANGER

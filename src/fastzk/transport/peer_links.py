@@ -36,7 +36,7 @@ from fastzk.transport._tls import TlsEnd
 from fastzk.transport._waiter import Waiter, monotonic_s
 from fastzk.transport._zmtp import Connection
 from fastzk.transport.dialer import RETRY_S, STRANGER_BYTES_MAX, Dialer
-from fastzk.transport.inbound import BEHIND_A_HOLE, HEARD_S, NEXT, STRANGER, SUCCESSION_S, Inbound
+from fastzk.transport.inbound import BEHIND_A_HOLE, HEARD_S, NEXT, STRANGER, Inbound
 from fastzk.transport.peer_tls import LOOK_S, RENEW_S, PeerTls
 from fastzk.transport.strangers import Complaints, StrangerTime
 
@@ -502,7 +502,7 @@ class Links:
             inbound = self._inbound[sender] = Inbound(named=self._named.get(sender, 0))
         found = inbound.on_message(head.uid, head.incarnation, head.sequence, now_s)
         if found is STRANGER:
-            until = f"until it has been silent for {SUCCESSION_S:g} s, as a node is that was replaced"
+            until = f"until it has been silent for {inbound.pause_s(head.uid):g} s, as a node is that was replaced"
             two = f"data directory {head.uid:016x}, and {inbound.uid:016x}, which is listened to {until}"
             self.complain(f"node {sender}", f"two nodes call themselves {sender}: {two}")
             return 0
