@@ -2,6 +2,7 @@
 
 Method: the port's judge beside a tree whose root is closed to all but one address; requests with the headers that proxies add."""
 
+import asyncio
 import struct
 
 import pytest
@@ -33,7 +34,7 @@ def test_an_address_is_that_of_the_connection(authority: Authority, header: str,
         headers["authorization"] = authorization
 
     def is_refused(address: str) -> bool:
-        return authority.refusal(Request("GET", "/commands/dump", {}, headers, address)) is not None
+        return asyncio.run(authority.refusal(Request("GET", "/commands/dump", {}, headers, address))) is not None
 
     assert is_refused(STRANGER)
     assert not is_refused(OPERATOR)
@@ -41,4 +42,4 @@ def test_an_address_is_that_of_the_connection(authority: Authority, header: str,
 
 @pytest.mark.parametrize(("subject", "status"), [("", 401), ("CN=ann", 403)])
 def test_who_has_shown_a_certificate_is_not_told_to_say_who_she_is(authority: Authority, subject: str, status: int) -> None:
-    assert authority.refusal(Request("GET", "/commands/dump", {}, {}, STRANGER, subject)).status == status
+    assert asyncio.run(authority.refusal(Request("GET", "/commands/dump", {}, {}, STRANGER, subject))).status == status

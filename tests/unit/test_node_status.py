@@ -2,6 +2,7 @@
 
 Method: a tree whose sequence counter says that the writer is inside, as it stays when the engine loses its core there."""
 
+import asyncio
 import os
 
 import pytest
@@ -50,8 +51,19 @@ def test_nobody_is_let_in_while_the_acl_of_the_root_cannot_be_read(node: Node) -
     config: NodeConfig = parse_arguments([])
     authority = Authority(config, Arena.open(node.region))
     request = Request("GET", "/commands/dump", {}, {}, "127.0.0.1")
-    assert authority.refusal(request) is None
+    assert asyncio.run(authority.refusal(request)) is None
     node.writer_is_inside(True)
-    refusal = authority.refusal(request)
+    refusal = asyncio.run(authority.refusal(request))
     assert refusal is not None
     assert refusal == (500, "Error occurred during auth")
+
+
+def test_nobody_is_refused_because_a_write_was_under_way(node: Node) -> None:
+    authority = Authority(parse_arguments([]), Arena.open(node.region))
+
+    async def ask() -> object:
+        node.writer_is_inside(True)
+        asyncio.get_running_loop().call_later(0.05, node.writer_is_inside, False)
+        return await authority.refusal(Request("GET", "/commands/dump", {}, {}, "127.0.0.1"))
+
+    assert asyncio.run(ask()) is None

@@ -7,6 +7,7 @@ for those alone whom the ACL names, and for the super user."""
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 from http import HTTPStatus
@@ -22,8 +23,10 @@ from fastzk.node.http.server import Request
 from fastzk.node.security.credentials import Credentials
 from fastzk.wire.jute import ACLS, BUFFER, IDS, INT, decode_fields, encode_fields
 
+ROOT_ACL_S = 1  # for the engine to end a write
 _WHO_HAS_ALL = ": this is for the super user, and for whom the ACL of / names with all permissions"
 _SUPER = encode_fields([IDS], [[Id("super", "")]])
+_PAUSE_S = 0.01
 
 
 class Refusal(NamedTuple):
@@ -41,7 +44,7 @@ class Authority:
         self._super_users = config.super_users
         self._credentials = Credentials(config.super_digest, {}, os.urandom, config.digest_algorithm)
 
-    def refusal(self, request: Request, *, has_all: bool = False) -> Refusal | None:
+    async def refusal(self, request: Request, *, has_all: bool = False) -> Refusal | None:
         """None: the client may.  has_all: the answer has all that ACLs hide."""
         said = request.headers.get("authorization", "")
         scheme, _, secret = said.partition(" ")
@@ -55,7 +58,7 @@ class Authority:
             if verdict.err:
                 return Refusal(HTTPStatus.UNAUTHORIZED, "Not authenticated")
             identities += verdict.identities
-        acl = self._root_acl()
+        acl = await self._root_acl()
         if not acl:
             return Refusal(HTTPStatus.INTERNAL_SERVER_ERROR, "Error occurred during auth")
         if has_all:
@@ -67,9 +70,11 @@ class Authority:
             return Refusal(HTTPStatus.FORBIDDEN, f"Not authorized{_WHO_HAS_ALL if has_all else ''}")
         return Refusal(HTTPStatus.UNAUTHORIZED, "Auth info is missing for the command")
 
-    def _root_acl(self) -> bytes:
+    async def _root_acl(self) -> bytes:
         """Empty where it cannot be read: the node has no tree yet, or its engine is stopped in the midst of a write."""
-        with contextlib.suppress(BlockingIOError):
-            err, _, found = answer(self._arena, OpCode.GET_ACL, b"/", _SUPER)
-            return b"" if err else found[: decode_fields([ACLS], found)[1]]
+        for _ in range(round(ROOT_ACL_S / _PAUSE_S)):
+            with contextlib.suppress(BlockingIOError):
+                err, _, found = answer(self._arena, OpCode.GET_ACL, b"/", _SUPER)
+                return b"" if err else found[: decode_fields([ACLS], found)[1]]
+            await asyncio.sleep(_PAUSE_S)  # the engine may need this very core to end its write
         return b""

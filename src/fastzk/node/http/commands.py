@@ -61,7 +61,7 @@ class Commands:
         command = COMMANDS[primary]
         if command.advice:
             return _told(primary, {}, command.advice, HTTPStatus.NOT_IMPLEMENTED)
-        refusal = self._authority.refusal(request, has_all=command.is_backup) if command.is_guarded else None
+        refusal = await self._authority.refusal(request, has_all=command.is_backup) if command.is_guarded else None
         if refusal is not None:
             return _told(name, {}, refusal.reason, refusal.status)
         facts = await self._view.facts(b"envi" if command.fields is command_fields.environment else b"conf")
