@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import tempfile
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -71,9 +72,11 @@ def test_a_client_that_works_is_moved_again_and_again(crowded: TinyEngine) -> No
 
         reader = threading.Thread(target=read)
         reader.start()
+        end_s = time.monotonic() + 3 * WAIT_S
         try:
             for number in itertools.count():
-                assert client.connected
+                assert (client.connected, states) == (True, [])
+                assert time.monotonic() < end_s, f"too few moves: {[crowded.stats.worker(place) for place in range(PLACES)]}"
                 assert client.set("/counter", b"", version=number).version == number + 1
                 assert client.create("/counter/n-", sequence=True) == f"/counter/n-{number:010}"
                 if moves(crowded) >= MOVES:

@@ -224,9 +224,15 @@ def test_what_was_read_ahead_and_an_offer_that_is_repeated_wait_for_no_disk(piec
         two.sharing.tick(number * sharing.OFFER_MS, [FOLLOWER])
         offer = two.on_way.pop()
         assert (offer.index, offer.size) == (NEWER, len(two.content(NEWER)))
-    two.sharing.on_message(FOLLOWER, Ask(NEWER, 0, CHUNK_BYTES))
-    two.wait_for_disks()
-    assert list(two.on_way) == [two.piece(NEWER, 0)]
+
+
+@pytest.mark.parametrize("back", [1, CHUNK_BYTES, 3 * CHUNK_BYTES])
+def test_who_goes_back_before_what_was_read_ahead_gets_what_stands_there(back: int) -> None:
+    two = Two()
+    for offset in (4 * CHUNK_BYTES, 4 * CHUNK_BYTES - back):
+        two.sharing.on_message(FOLLOWER, Ask(NEWER, offset, CHUNK_BYTES))
+        two.wait_for_disks()
+        assert two.on_way.pop() == two.piece(NEWER, offset)
 
 
 def test_what_was_read_ahead_is_sent_no_faster_than_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
