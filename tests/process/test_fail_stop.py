@@ -89,6 +89,7 @@ class Writer:
     def __init__(self, node: Node, prefix: str) -> None:
         self.client = KazooClient(node.zk_host, timeout=10, connection_retry={"max_tries": 0}, command_retry={"max_tries": 0})
         self.client.start(SECONDS)
+        self.node = node
         self.prefix = prefix
         self.acknowledged: list[str] = []
 
@@ -97,11 +98,18 @@ class Writer:
         for _ in range(count):
             path = f"/{self.prefix}-{len(self.acknowledged)}"
             try:
-                self.client.create_async(path, b"x" * 100).get(timeout=1.5)
+                result, end_s = self.client.create_async(path, b"x" * 100), time.monotonic() + 1.5
+                while not result.ready() and self._may_be_answered() and time.monotonic() < end_s:
+                    result.wait(0.01)
+                result.get_nowait()
             except (KazooException, KazooTimeoutError):
                 return False
             self.acknowledged.append(path)
         return True
+
+    def _may_be_answered(self) -> bool:
+        """A node may end between two writes; kazoo then keeps the second for a connection that never comes."""
+        return self.client.connected or (self.node.process is not None and self.node.process.poll() is None)
 
     def close(self) -> None:
         self.client.stop()
