@@ -379,6 +379,8 @@ class Supervisor:
                 slot.pid = self._fork(slot.name, self._run_admin)
                 continue
             self._last_worker_number += 1
+            if self._last_worker_number != slot.place + 1:
+                logger.info("%s is called worker %d from here on", slot.name, self._last_worker_number)
             body = partial(self._run_worker, slot.place, self._last_worker_number)
             slot.pid = self._fork(slot.name, body)
 
