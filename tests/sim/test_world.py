@@ -76,6 +76,10 @@ def test_no_copy_is_put_back_over_a_vote_whose_winner_still_waits_for_its_disk()
     Simulation(42099214, events=20_000).run()
 
 
+def test_a_segment_is_removed_before_the_engine_has_heard_of_it() -> None:
+    Simulation(89, events=20_000, change=only("cleaned_up", 89)).run()
+
+
 def test_the_power_goes_in_files_that_are_written_over() -> None:
     simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
     simulation.run()

@@ -93,6 +93,9 @@ class SimulatedAppender:
     def save_room(self, is_thrifty: bool) -> None:
         self._is_thrifty = is_thrifty
 
+    def find_directory(self) -> None:
+        """It goes by paths."""
+
     def hurry(self) -> None:
         self._is_hasty = True
 
@@ -207,7 +210,9 @@ class SimulatedAppender:
     def _cut(self, cut: _Cut) -> None:
         for segment in cut.removed:
             self._doing = ("remove", self._path(segment), 0)
-            if cut.end is None and self._may_reuse and not self._is_thrifty and len(self._free) < FREE_FILES_MAX:
+            if not self._disk.exists(self._path(segment)):
+                pass
+            elif cut.end is None and self._may_reuse and not self._is_thrifty and len(self._free) < FREE_FILES_MAX:
                 self._free.append(f"{self._directory}/{FREE_PREFIX}{segment:016x}")
                 self._disk.rename(self._path(segment), self._free[-1])
             else:

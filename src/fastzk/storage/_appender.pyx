@@ -18,6 +18,7 @@ from fastzk.storage._tail cimport (
     failure_t,
     tail_append,
     tail_close,
+    tail_find_directory,
     tail_free,
     tail_go_on,
     tail_leave,
@@ -509,6 +510,13 @@ cdef class Appender:
     def save_room(self, bint is_thrifty):
         """Whether the disk is short of room, so that it gets back the files that are free, or hold zeros."""
         self.t.tail.is_thrifty = is_thrifty
+
+    def find_directory(self):
+        """New segments go into the directory that has the name now, if there is one.  Raises OSError."""
+        cdef bytes path = self.directory.encode()
+        cdef int code = tail_find_directory(&self.t.tail, path)
+        if code != 0:
+            raise OSError(code, "cannot open the directory of the log", self.directory)
 
     def hurry(self):
         """From now on a full disk is a failure: nobody is going to wait."""

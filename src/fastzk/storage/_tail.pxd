@@ -77,6 +77,8 @@ cdef bint mark_is_right(const mark_t *mark, uint64_t offset) noexcept nogil
 # All zero but for the directory, and no segment yet.  Opens `segment` unless it is 0.  An errno, or 0.
 cdef int tail_open(tail_t *tail, const char *directory, uint64_t segment, uint64_t segment_bytes_max) noexcept nogil
 cdef void tail_free(tail_t *tail) noexcept nogil
+# Another thread's: the directory may have been made anew.  An errno, or 0.
+cdef int tail_find_directory(tail_t *tail, const char *directory) noexcept nogil
 # Makes sure there is a segment with room for a block of so many bytes.
 cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil
 # Writes and syncs parts[1] to parts[count], `size` bytes of blocks, after which the log ends at `end`.

@@ -8,12 +8,12 @@ from fastzk.storage._ahead cimport ahead_drop, ahead_open, ahead_size, ahead_tak
 from fastzk.storage._direct cimport ALIGNMENT, direct_open, direct_pays, direct_write
 from fastzk.storage._free_files cimport NAME_ROOM, free_files_drop, free_files_keep, free_files_take
 from fastzk.storage._stamps cimport stamp_of, stamp_parts
-from libc.errno cimport EDQUOT, EINVAL, EIO, ENOMEM, ENOSPC, ENOSYS, EOPNOTSUPP, EPERM, errno
+from libc.errno cimport EDQUOT, EINVAL, EIO, ENOENT, ENOMEM, ENOSPC, ENOSYS, EOPNOTSUPP, EPERM, errno
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free
 from libc.string cimport memset
-from posix.stat cimport fstat, struct_stat
+from posix.stat cimport fstat, lstat, struct_stat
 from posix.stdlib cimport posix_memalign
 from posix.uio cimport iovec
 
@@ -50,6 +50,7 @@ cdef extern from "<fcntl.h>" nogil:
 
 cdef extern from "<unistd.h>" nogil:
     int c_close "close"(int fd)
+    int dup3(int old, int new, int flags)
     int fdatasync(int fd)
     int fsync(int fd)
     int ftruncate(int fd, int64_t size)
@@ -79,6 +80,7 @@ cdef enum:
     UNEVENNESS = 32             # zeros are fewer by less than so many times ALIGNMENT
     FULL_WAIT_US = 100000       # between two tries of what finds the disk full
     KEPT_WAIT_US = 10000        # the same, of what is to leave room for something else
+    GONE_WAIT_US = 5000000      # in all, for tail_find_directory(), where the directory was removed
 
 cdef uint32_t HEADER_MAGIC = 0x67537a46u
 cdef uint32_t MARK_MAGIC = 0x316b724du
@@ -148,6 +150,17 @@ cdef void tail_leave(tail_t *tail) noexcept nogil:
     if tail.fd >= 0:
         c_close(tail.fd)
     tail.fd = -1
+
+
+cdef int tail_find_directory(tail_t *tail, const char *directory) noexcept nogil:
+    cdef int fd = c_open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    cdef int code = errno
+    cdef struct_stat found
+    if fd < 0:      # one that is gone is made again, but not where a link leads
+        return 0 if code == ENOENT and lstat(directory, &found) != 0 else code
+    code = errno if dup3(fd, tail.directory_fd, O_CLOEXEC) < 0 else 0       # in one step: the log thread has one or the other
+    c_close(fd)
+    return code
 
 
 cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil:
@@ -235,7 +248,7 @@ cdef int tail_remove(tail_t *tail, const uint64_t *segments, size_t count, bint 
     for i in range(count):
         segment_name(name, segments[i])
         is_kept = are_oldest and tail.may_reuse and not tail.is_thrifty and free_files_keep(&tail.free_files, name, segments[i])
-        if not is_kept and unlinkat(tail.directory_fd, name, 0) != 0:
+        if not is_kept and unlinkat(tail.directory_fd, name, 0) != 0 and errno != ENOENT:
             return fail(tail, "remove", segments[i], 0, errno)
         if sync_directory(tail) != 0:
             return -1
@@ -484,7 +497,7 @@ cdef int create_segment(tail_t *tail) noexcept nogil:
     """A new segment that goes on from tail.end: in a file of zeros, a free one, or a new one."""
     cdef char name[NAME_ROOM]
     cdef char free_name[NAME_ROOM]
-    cdef uint64_t former_stamp = 0
+    cdef uint64_t former_stamp = 0, waited_us = 0
     tail.segment = tail.end.last_index + 1
     tail.stamp = stamp_of(tail.segment) if tail.may_reuse else 0
     segment_name(name, tail.segment)
@@ -494,12 +507,18 @@ cdef int create_segment(tail_t *tail) noexcept nogil:
         former_stamp = open_free(tail, free_name)
     while tail.fd < 0:
         tail.fd = openat(tail.directory_fd, name, O_CREAT | O_EXCL | O_RDWR | O_CLOEXEC, 0o600)
-        if tail.fd < 0 and not waits_for_room(tail, errno):
+        if tail.fd < 0 and errno == ENOENT and waited_us < GONE_WAIT_US:
+            waited_us += KEPT_WAIT_US
+            usleep(KEPT_WAIT_US)
+        elif tail.fd < 0 and not waits_for_room(tail, errno):
             return fail(tail, "create", tail.segment, 0, errno)
     if write_header(tail, former_stamp) != 0:
         return -1
     # Not before: under a segment's name there is never the header of another.
     while former_stamp and renameat(tail.directory_fd, free_name, tail.directory_fd, name) != 0:
+        if errno == ENOENT:     # somebody has removed the free file just now
+            tail_leave(tail)
+            return create_segment(tail)
         if not waits_for_room(tail, errno):
             return fail(tail, "create", tail.segment, 0, errno)
     return sync_directory(tail)

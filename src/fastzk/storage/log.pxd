@@ -25,7 +25,7 @@ cdef class SegmentLog:
     cdef readonly list unread
     cdef readonly BlockIndex blocks
     cdef readonly unsigned long long offset
-    cdef object _file
+    cdef readonly object files
     cdef object _membership_indexes
 
     cdef add(self, BlockInfo block, segment, offset)

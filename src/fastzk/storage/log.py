@@ -9,11 +9,10 @@ Rule: a SegmentLog knows only what is on the disk; what is queued becomes visibl
 Rule: nothing above take_done().last_index may be acknowledged (Z2).
 Rule: one thread, the engine's, calls all of this; the log thread is behind the Appender."""
 
-import errno
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import chain, pairwise
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 import cython
 
@@ -23,7 +22,8 @@ from fastzk.raft.membership import Membership
 from fastzk.raft.messages import Payload, Range
 from fastzk.storage._appender import Appender
 from fastzk.storage.disk import Disk
-from fastzk.storage.segment_file import SegmentFile
+from fastzk.storage.log_thread import AppenderLike, LogFailed
+from fastzk.storage.open_segments import OpenSegments
 from fastzk.storage.segments import (
     HEADER_SIZE,
     Cut,
@@ -40,19 +40,7 @@ from fastzk.storage.segments import (
 from fastzk.transport._ack_sender import AckSender
 from fastzk.wire.blocks import range_from
 
-__all__ = ["Done", "LogDamaged", "LogFailed", "LogWriter", "SegmentLog"]
-
-
-class LogFailed(Exception):  # noqa: N818
-    """The disk refused a write or a sync of the log.  What it holds now is unknown: the process must end."""
-
-    def __init__(self, code: int, file: str, offset: int, what: str) -> None:
-        super().__init__(f"{file}: offset {offset}: {what} failed: {errno.errorcode.get(code, code)}")
-        self.code = code
-        self.file = file
-        self.offset = offset
-        # The disk took what it had no room for, as one does that shares a pool with others: nobody can see when there is some.
-        self.is_overdrawn = what.startswith("sync") and code in (errno.ENOSPC, errno.EDQUOT)
+__all__ = ["AppenderLike", "Done", "LogDamaged", "LogFailed", "LogWriter", "SegmentLog"]
 
 
 @cython.auto_pickle(True)
@@ -98,7 +86,7 @@ class SegmentLog:
         self.blocks = found.blocks
         # Where the writer goes on in the last segment.
         self.offset = found.offset
-        self._file: SegmentFile | None = None
+        self.files = OpenSegments(disk, directory)
         # Where recovery found the blocks that bring a membership.
         self._membership_indexes = found.memberships
 
@@ -206,17 +194,16 @@ class SegmentLog:
         """The writer's: the next block is on the disk, at this place."""
         if not self.segments or segment != self.segments[-1]:
             self.segments.append(segment)
+            self.files.keep(self.segments)
         self.blocks.append(block.first_index, block.first_zxid, segment, offset, block.size)
         self.end.advance(block)
 
     def close(self) -> None:
-        """Closes the file that was read last."""
-        if self._file is not None:
-            self._file.close()
-            self._file = None
+        """Closes its files."""
+        self.files.keep(())
 
     def path(self, segment: int) -> str:
-        return f"{self.directory}/{segment_name(segment)}"
+        return self.files.path(segment)
 
     def header(self, segment: int) -> End:
         """What a segment goes on from.  Raises LogDamaged."""
@@ -227,7 +214,7 @@ class SegmentLog:
 
     def last_segment(self) -> tuple[int, int]:
         """(first index, bytes of the file) of the last segment; (0, 0) if there is none."""
-        return (self.segments[-1], self._open(self.segments[-1]).file.size()) if self.segments else (0, 0)
+        return (self.segments[-1], self.files.get(self.segments[-1]).file.size()) if self.segments else (0, 0)
 
     def end_at(self, index: int) -> tuple[int, End, int, int]:
         """(blocks kept, end, segment, offset) of this log if it ended with index, which ends a block or is start's."""
@@ -235,6 +222,8 @@ class SegmentLog:
             return 0, self.start.copy(), self.segments[0] if self.segments else 0, HEADER_SIZE
         place = self.blocks.find(index)
         segment, offset, size = self.blocks.segment[place], self.blocks.offset[place], self.blocks.size[place]
+        if index == self.end.last_index:  # without the file, which may be gone
+            return place + 1, self.end.copy(), segment, offset + size
         block = self._check(place, self._read(segment, offset, size))
         assert block.last_index == index, f"index {index} does not end a block: {block}"
         return place + 1, End.after(block), segment, offset + size
@@ -256,18 +245,11 @@ class SegmentLog:
         return block
 
     def _damaged(self, place: int, reason: str) -> LogDamaged:
-        file = self._open(self.blocks.segment[place])
+        file = self.files.get(self.blocks.segment[place])
         return LogDamaged(file.path, file.place(self.blocks.offset[place]), reason)
 
     def _read(self, segment: int, offset: int, size: int) -> memoryview:
-        return memoryview(read_back(self._open(segment), offset, size)[0]).toreadonly()
-
-    def _open(self, segment: int) -> SegmentFile:
-        path = self.path(segment)
-        if self._file is None or self._file.path != path:
-            self.close()
-            self._file = open_segment(self.disk, path)
-        return self._file
+        return memoryview(read_back(self.files.get(segment), offset, size)[0]).toreadonly()
 
 
 def _seal(disk: Disk, directory: str, found: Scan) -> None:
@@ -287,34 +269,13 @@ def _seal(disk: Disk, directory: str, found: Scan) -> None:
         file.close()
 
 
-class AppenderLike(Protocol):
-    """What a LogWriter asks of the log thread, or of its simulated twin."""
-
-    @property
-    def fd(self) -> int: ...
-    @property
-    def error(self) -> tuple[int, str, int, str] | None: ...
-    @property
-    def lacks_room(self) -> bool: ...
-    def keep_free(self, size: int) -> None: ...
-    def reuse_files(self) -> None: ...
-    def save_room(self, is_thrifty: bool) -> None: ...
-    def hurry(self) -> None: ...
-    def append(self, payloads: Sequence[Payload]) -> None: ...
-    def cut(self, removed: Sequence[int], target: int, target_offset: int, end: tuple[int, int, int, int]) -> None: ...
-    def drop(self, removed: Sequence[int]) -> None: ...
-    def set_awaited(self, is_awaited: bool) -> None: ...
-    def take(self) -> tuple[list[tuple[int, int] | None], int, int] | None: ...
-    def wait(self) -> None: ...
-    def close(self) -> None: ...
-
-
 @dataclass(frozen=True, slots=True)
 class _Cut:
     """The log is to end here; is_restart: and to hold nothing, going on from here."""
 
     end: End
     is_restart: bool = False
+    begins_segment: bool = False  # since the one that it ends in is gone
 
 
 class LogWriter:
@@ -337,6 +298,7 @@ class LogWriter:
             segment, size = log.last_segment()
             appender = Appender(log.directory, segment, log.offset, size, log.end.as_tuple(), segment_bytes_max, acks)
         self._appender = appender
+        log.files.keep(log.segments)
         self._has_failed = False
         # Where the log will end when all that is queued is done.
         self.queued_end = log.end.copy()
@@ -379,6 +341,19 @@ class LogWriter:
     def save_room(self, is_thrifty: bool) -> None:
         """Whether the disk is short of room: then no file is kept to be written over, nor made ready."""
         self._appender.save_room(is_thrifty)
+
+    def find_directory(self) -> None:
+        """New segments go into the directory that has the log's name now.  Raises OSError."""
+        self._appender.find_directory()
+
+    def leave_segment(self) -> None:
+        """Queues the end of the last segment, if its file is gone by then."""
+        self._cut(_Cut(self.queued_end.copy()))
+
+    @property
+    def is_cutting(self) -> bool:
+        """Whether that, or another cut, is not done yet."""
+        return bool(self._held) or any(isinstance(item, _Cut) for item in self._in_flight)
 
     @property
     def queued_index(self) -> int:
@@ -455,19 +430,23 @@ class LogWriter:
         A crash leaves some of the old log, none, or the new start: a log that ends before its snapshot is restarted."""
         self._cut(_Cut(end.copy(), is_restart=True))
 
-    def remove_before(self, index: int) -> None:
-        """Queues the removal of the segments that hold nothing but entries before index.  The last one always stays."""
-        log = self.log
+    def remove_before(self, index: int) -> bool:
+        """Queues the removal of segments with nothing but entries before index, never the last.  True: the log begins later now."""
+        log, count = self.log, 0
         removed = [s for s, following in pairwise(log.unread + log.segments) if following <= index]
         if removed and not self._held:
             if (count := len(removed) - len(log.unread)) > 0:
+                if not log.files.has(log.segments[count]):  # node/engine/missing_files.py comes to it
+                    return False
                 start = log.header(log.segments[count])
                 log.blocks.keep(log.blocks.find(start.last_index + 1), len(log.blocks))
                 del log.segments[:count]
+                log.files.keep(log.segments)
                 log.start = start
             del log.unread[: len(removed)]
             self._in_flight.append(None)
             self._appender.drop(removed)
+        return count > 0
 
     def set_awaited(self, is_awaited: bool) -> None:
         """Whether fd is to be written to as soon as something is done.  If not, take_done() has it whenever it is asked."""
@@ -489,6 +468,9 @@ class LogWriter:
             item = self._in_flight[number]
             if place is None:
                 assert not isinstance(item, BlockInfo), f"{item} was reported without its place"
+                if item is not None and item.begins_segment:
+                    log.segments.append(item.end.last_index + 1)
+                    log.files.keep(log.segments)
                 continue
             assert isinstance(item, BlockInfo), f"{item} was reported with a place"
             segment, offset = place
@@ -520,6 +502,7 @@ class LogWriter:
                 self.take_done()
         finally:
             self._appender.close()
+            self.log.close()
         failed = self.error
         if failed is not None:
             raise failed
@@ -549,17 +532,18 @@ class LogWriter:
 
     def _hand_over_cut(self, cut: _Cut) -> None:
         log = self.log
-        if cut.end.last_index == log.last_index:
+        if cut.end.last_index == log.last_index and (not log.segments or log.disk.exists(log.path(log.segments[-1]))):
             return
         kept, end, segment, offset = log.end_at(cut.end.last_index)
         assert end == cut.end, f"the log holds {end}, to be cut at {cut.end}"
-        removed = [s for s in reversed(log.segments) if s > segment]
-        log.close()  # what was read last may be one of them, and its name be given again
+        is_gone = not log.disk.exists(log.path(segment))
+        removed = [s for s in reversed(log.segments) if s > (end.last_index if is_gone else segment)]
         del log.segments[len(log.segments) - len(removed) :]
+        log.files.keep(log.segments)
         log.blocks.keep(0, kept)
         log.end = end
-        self._in_flight.append(cut)
-        self._appender.cut(removed, segment, offset, end.as_tuple())
+        self._in_flight.append(_Cut(cut.end, begins_segment=is_gone))
+        self._appender.cut(removed, 0 if is_gone else segment, offset, end.as_tuple())
 
     def _hand_over_restart(self, cut: _Cut) -> None:
         log = self.log

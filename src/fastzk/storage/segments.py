@@ -23,7 +23,7 @@ from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
 from fastzk.storage._columns import add_block
 from fastzk.storage._scan import take_records
 from fastzk.storage._tail import fnv1a
-from fastzk.storage.disk import Disk
+from fastzk.storage.disk import Disk, File
 from fastzk.storage.segment_file import SECTOR as SECTOR
 from fastzk.storage.segment_file import SegmentFile
 from fastzk.wire.blocks import BLOCK_MEMBERS
@@ -150,13 +150,19 @@ def read_back(file: SegmentFile, offset: int, size: int) -> tuple[bytes | bytear
 
 def open_segment(disk: Disk, path: str) -> SegmentFile:
     """A segment's file, to be read and written as its header says.  Raises LogDamaged when that cannot be read."""
-    file = SegmentFile(disk.open(path))
+    file = disk.open(path)
     try:
-        _take_stamps(file, bytes(read_back(file, 0, HEADER_SIZE)[0]))
+        return segment_in(file)
     except BaseException:
         file.close()
         raise
-    return file
+
+
+def segment_in(file: File) -> SegmentFile:
+    """The same of a file that is open, and stays so."""
+    segment = SegmentFile(file)
+    _take_stamps(segment, bytes(read_back(segment, 0, HEADER_SIZE)[0]))
+    return segment
 
 
 def _take_stamps(file: SegmentFile, header: bytes) -> None:

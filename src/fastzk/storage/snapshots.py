@@ -10,6 +10,7 @@ Rule: nobody reads a damaged snapshot in silence: what is wrong is raised, with 
 
 import re
 from collections.abc import Collection, Generator
+from contextlib import suppress
 
 from fastzk import limits
 from fastzk._core.memory.arena import Arena
@@ -72,6 +73,13 @@ class SnapshotStore(SnapshotFiles):
         if left:
             disk.sync_dir(directory)
 
+    def names(self, suffix: str = "") -> Indexes:
+        """None, while somebody has removed the directory."""
+        try:
+            return super().names(suffix)
+        except FileNotFoundError:
+            return []
+
     def begin(self, meta: SnapshotMeta, encoder: SnapshotEncoder) -> "SnapshotJob":
         """Begins to write the snapshot that the encoder gives; nothing happens before the job's first step."""
         return SnapshotJob(self, meta, encoder)
@@ -118,9 +126,11 @@ class SnapshotStore(SnapshotFiles):
     def remove(self, *indexes: int) -> None:
         """Removes these snapshots for certain."""
         for index in indexes:
-            self.disk.remove(self.path(index))
+            with suppress(FileNotFoundError):  # somebody else was quicker
+                self.disk.remove(self.path(index))
         if indexes:
-            self.disk.sync_dir(self.directory)
+            with suppress(FileNotFoundError):
+                self.disk.sync_dir(self.directory)
 
     def remove_all_but(self, count: int) -> Indexes:
         """Keeps the newest `count`; gives the indexes of those removed, oldest first."""

@@ -64,11 +64,24 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("heard_late", 0.0),
     ("moved", 0.0),
     ("written_over", 0.0),
+    ("cleaned_up", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
 DRAWN = ("slow_disk", "deaf", "stall", "failed_sync", "wrong_year", "twin", "old_copy", "overtaking")
-HARDSHIPS = (*DRAWN, "mute", "outlived", "deposed", "lagging_copy", "lagging_rot", "heard_late", "moved", "written_over", "hurried")
+ASKED = (
+    "mute",
+    "outlived",
+    "deposed",
+    "lagging_copy",
+    "lagging_rot",
+    "heard_late",
+    "moved",
+    "written_over",
+    "hurried",
+    "cleaned_up",
+)
+HARDSHIPS = (*DRAWN, *ASKED)
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
 STAYING = 3
 
@@ -144,6 +157,7 @@ class Draw:
     heard_late: float = 0.0
     moved: float = 0.0
     written_over: float = 0.0
+    cleaned_up: float = 0.0
     big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
@@ -158,7 +172,8 @@ class Draw:
     @property
     def has_losses(self) -> bool:
         """Whether a node may lose what it had synced."""
-        return any((self.wipe, self.bit_flip, self.lagging_copy, self.lagging_rot, self.twin, self.old_copy, self.overtaking))
+        lasting = (self.lagging_copy, self.lagging_rot, self.twin, self.old_copy, self.overtaking, self.cleaned_up)
+        return any((self.wipe, self.bit_flip, *lasting))
 
 
 def draw_world(random: Random) -> Draw:
@@ -295,6 +310,8 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 12_000
         drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
         drawn.big_share = 0.14  # such data ends in zeros, as a sector does that was not written
+    if drawn.cleaned_up:
+        drawn.cleaned_up, drawn.crash, drawn.partition = 1.0, 0.2, 0.1
     if drawn.hurried:
         # Clients write again so soon that blocks wait for them, between faults that are over in a moment.
         drawn.network.delay_us, drawn.sync_us, drawn.outage_us, drawn.peer_limits = 100, 500, 50_000, Limits()

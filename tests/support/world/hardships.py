@@ -17,6 +17,7 @@ ones hide.
     deposed         a leader is cut off, and goes on taking writes; the others elect another one, and take snapshots soon
     overtaking      a node loses its disk, and the others take snapshots sooner than it can fetch one
     written over    logs go on in the files of their old segments all the time, and the power goes while they do
+    cleaned up      segments and snapshots are removed under a running node
 
 Rule: they come at the rates that their world has drawn, and the nemesis (faults.py) plans them."""
 
@@ -80,6 +81,7 @@ class Hardships:
             ("heard late", draw.heard_late, self._hear_late),
             ("moved", draw.moved, self._move),
             ("written over", draw.written_over, self._tear),
+            ("cleaned up", draw.cleaned_up, self._clean_up),
         ]
 
     @property
@@ -186,6 +188,18 @@ class Hardships:
         self._nemesis.say("rot", f"{host.node_id}: byte {offset} of {path} changes")
         self._world.lossy.add(host.node_id)
         host.disk.flip(path, offset)
+
+    def _clean_up(self) -> None:
+        """Until it has stored all anew the node is like one with an old copy."""
+        world, host = self._world, self._nemesis.any()
+        if host.core is None or not self._nemesis.may_lose(host):
+            return
+        world.lossy.add(host.node_id)
+        world.unnoticed_us[host.node_id] = max(world.heap.now_us, world.parted_us) + NOTICED_US
+        for path in host.disk.paths():
+            if path.rpartition("/")[2].startswith(("log.", "snapshot.")) and self._random.random() < 0.5:
+                self._nemesis.say("cleaned up", f"{host.node_id}: {path} is removed")
+                host.disk.remove(path)
 
     def _depose(self) -> None:
         leader = self._world.leader()

@@ -255,6 +255,7 @@ class NodeCore:
         if self._upkeep.look_at_disk():
             self._presence.tell_all()
         self._upkeep.tend_snapshots(self._now_ms)
+        self.snapshots.begin_if_due(self.history.checksum, self._logged_members.applied)
         self._peer_addresses.tick(self._now_ms)
 
     def _led(self) -> list[int]:
@@ -419,6 +420,10 @@ class NodeCore:
             self.peer.is_patient = self._workers.are_patient()
             if (reply := self.peer.reply_ahead()) is not None and self.peer.leader_id:
                 self._nodes.prepare(self.peer.leader_id, reply, not self.peer.is_commit_due())
+
+    def may_end(self) -> bool:
+        """Between turns.  False: it takes more of them to store anew what somebody has removed."""
+        return not self._upkeep.look_for_files(self._now_ms)
 
     def close(self) -> None:
         """Ends in order: what was queued for the log is on the disk afterwards.  Raises LogFailed."""

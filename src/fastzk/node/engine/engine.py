@@ -194,7 +194,7 @@ class Engine:
         self._publish()  # before any worker serves: they see by these numbers that it stands still, once there are any
         gc.freeze()  # what is there by now stays: a full collection that went through it would stop all writes for milliseconds
         try:
-            while not self._is_ending:
+            while not (self._is_ending and core.may_end()):
                 self._turn()
         except (LogFailed, OSError):
             # The reason may be that there is no directory any more; then that is what to say.

@@ -104,6 +104,11 @@ class Sharing:
         """Indexes of the snapshots that could not be read for somebody who needs one."""
         return [index for index, until_ms in self._withheld_ms.items() if self._now_ms < until_ms]
 
+    def written(self, index: int) -> None:
+        """A snapshot is on the disk, perhaps in the place of one that could not be read."""
+        if self._withheld_ms.pop(index, None) is not None:
+            self._doubted.add(index)
+
     def fetched(self) -> list[int]:
         """Indexes of the snapshots that are being fetched: those, and the log behind them, are to be kept."""
         return sorted({fetch.index for fetch in self._fetches.values()})

@@ -23,8 +23,10 @@ cdef class Snapshots:
     cdef long long _bytes
     cdef long long _blocks
     cdef bint _is_purge_due
-    cdef long long _newest_index
+    cdef readonly long long newest_index
+    cdef readonly long long written_count
     cdef long long _replaced_ms
+    cdef long long _renewed_ms
     cdef long long _thrifty_bytes
     cdef bint _is_urgent
     cdef long long _begun_bytes

@@ -37,6 +37,7 @@ from fastzk.storage.snapshots import SnapshotJob, SnapshotStore, meta_of
 CHAIN_BYTES = 8
 FILE_BYTES = 256 << 10  # of a file system's own, for a large file
 REPLACE_MS = 60_000  # from one that is taken for an unreadable one to the next: it may fare no better
+RENEW_MS = 5000  # the same of one that has failed, while the disk does not have all of the tree
 
 logger = logging.getLogger("fastzk.snapshots")
 
@@ -100,8 +101,9 @@ class Snapshots:
         # The log behind the oldest snapshot kept is still to be removed.
         self._is_purge_due = True
         # The newest that this node has begun with, or has written to its end.
-        self._newest_index = machine.applied_index
-        self._replaced_ms = -REPLACE_MS
+        self.newest_index = machine.applied_index
+        self.written_count = 0
+        self._replaced_ms, self._renewed_ms = -REPLACE_MS, -RENEW_MS
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
         self.removed: set[int] = set()
@@ -125,8 +127,22 @@ class Snapshots:
     def replace(self, unreadable: Collection[int], now_ms: int) -> None:
         """If the newest is among these, the next is due: there may be no older one, or the log that it needs may not have been
         read (storage/recovery.py)."""
-        if self._newest_index in unreadable and now_ms - self._replaced_ms >= REPLACE_MS:
+        if self.newest_index in unreadable and now_ms - self._replaced_ms >= REPLACE_MS:
             self._entries, self._replaced_ms = self._pace.entries, now_ms
+
+    def renew(self, now_ms: int) -> bool:
+        """The disk no longer has all of the tree (missing_files.py).  True: one is due, or under way."""
+        if self._run is None and (not self._has_failed or now_ms - self._renewed_ms >= RENEW_MS):
+            self._entries, self._renewed_ms = self._pace.entries, now_ms
+        return self._run is not None or self._entries >= self._pace.entries
+
+    def begin_if_due(self, history: int, members: Members) -> None:
+        """One that replace() or renew() has asked for waits for no batch: to commit one may take the node that needs it."""
+        if self._run is None and self._entries >= self._pace.entries:
+            self._entries = self._bytes = self._blocks = 0
+            end = self._writer.end_before(self._machine.applied_index + 1)
+            assert end is not None, "whole blocks are applied"
+            self._begin(end, history, members)
 
     def needed(self) -> int | None:
         """Bytes that the log must leave free while one is under way: for its rest, and for what the tree has grown by meanwhile.
@@ -154,12 +170,14 @@ class Snapshots:
 
     def begin(self, batch: Range, history: int, members: Members) -> None:
         """Begins one as of the end of the batch that was applied last; `members` are those in force there."""
+        self._begin(End.after(check(batch.payload)), history, members)
+
+    def _begin(self, end: End, history: int, members: Members) -> None:
         self._arena.pin()
         self._begun_bytes = self._most_bytes = snapshot_bytes(self._arena)
         self._has_shrunk = False
         encoder = SnapshotEncoder(self._arena, limits.SNAPSHOT_CHUNK_BYTES)
         chain = self._machine.digest_chain.to_bytes(CHAIN_BYTES, "little")
-        end = End.after(check(batch.payload))
         meta = meta_of(encoder, end, history=history, membership=members.encode(), chain=chain)
         self._job = self.store.begin(meta, encoder)
         self._run = self._start(self._job)
@@ -183,7 +201,8 @@ class Snapshots:
         else:
             level = logging.DEBUG if self._thrifty_bytes else logging.INFO  # on a disk that is nearly full there are very many
             logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
-            self._is_purge_due, self._newest_index = True, self._job.meta.index
+            self._is_purge_due, self.newest_index = True, self._job.meta.index
+            self.written_count += 1
         self._job = self._run = None
         self._writer.keep_free(0)
 
@@ -192,7 +211,7 @@ class Snapshots:
         self._is_purge_due = False
         listed = self.store.list()
         self.removed.intersection_update(listed)
-        listed = [index for index in listed if index not in self.removed and index <= self._newest_index]
+        listed = [index for index in listed if index not in self.removed and index <= self.newest_index]
         kept = 1 if self._thrifty_bytes else self._pace.kept
         newest = listed[-kept:]
         gone = [index for index in listed if index not in newest and index not in fetched]
@@ -201,9 +220,7 @@ class Snapshots:
             self._files.do(partial(self.store.remove, *gone))
         if len(newest) < kept:
             return False
-        before = self._writer.log.first_index
-        self._writer.remove_before(min(newest[0], *fetched) + 1 if fetched else newest[0] + 1)
-        return self._writer.log.first_index != before
+        return self._writer.remove_before(min(newest[0], *fetched) + 1 if fetched else newest[0] + 1)
 
     def close(self) -> None:
         """Gives up a snapshot that is being written."""
