@@ -80,7 +80,7 @@ ANIMALS = (
         "leaves superseded segments",
         "a cut of the log leaves the files behind it",
         "fastzk/storage/log.py",
-        "removed = [s for s in reversed(log.segments) if s > segment]",
+        "removed = [s for s in reversed(log.segments) if s > (end.last_index if is_gone else segment)]",
         "removed = []",
         "deposed",
     ),
