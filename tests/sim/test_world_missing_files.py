@@ -155,6 +155,34 @@ def test_a_log_is_cut_in_a_segment_that_is_gone() -> None:
     assert_all_start_whole(world)
 
 
+def test_a_full_disk_gets_the_room_of_what_is_removed() -> None:
+    world = used()
+    host = world.leader_host()
+    log, free_bytes = host.core.log, host.disk.free_bytes
+    host.disk.free_bytes = 0
+    remove(host, "all")
+    world.run_for(2)
+    assert not any(map(log.files.has, log.segments))
+    host.disk.free_bytes = free_bytes
+    world.run_for(2 + RENEW_MS / 1000)
+    assert_all_start_whole(world)
+
+
+def test_a_node_that_has_applied_nothing_since_its_start_writes_the_same_snapshot_again() -> None:
+    world = used()
+    host = world.followers()[0]
+    remove(host, "snapshots")
+    world.run_for(2)
+    path = host.core.snapshots.store.path(applied_index(host))
+    before = host.disk.content(path)
+    host.crash("behind a snapshot")
+    world.run_for(3)
+    assert not host.core.machine.applied_checksum
+    remove(host, "all")
+    world.run_for(3)
+    assert host.disk.content(path) == before
+
+
 def test_what_is_gone_can_still_be_read() -> None:
     host = used().leader_host()
     remove(host, "log")

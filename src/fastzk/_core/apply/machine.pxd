@@ -41,6 +41,7 @@ cdef class Machine:
     cdef readonly uint64_t applied_zxid
     cdef readonly uint64_t applied_index
     cdef readonly uint64_t applied_time_ms
+    cdef readonly uint64_t applied_checksum     # of the last block; 0: this machine has applied none
     cdef uint64_t told_zxid         # up to there the workers know all
     cdef public uint32_t session_piece  # SESSION_PIECE, but for tests
     cdef readonly uint32_t rules    # by which entries are judged (layout.h)

@@ -200,6 +200,7 @@ cdef class Machine:
                 now.zxid += 1
                 now.index += 1
         self.look()
+        self.applied_checksum = head.checksum
         assert self.rules <= RULES_KNOWN, f"this version is too old: from {self.applied_zxid:#x} on rules {self.rules} hold"
 
     cdef int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil:

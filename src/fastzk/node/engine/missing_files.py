@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import logging
 from functools import partial
+from itertools import pairwise
 
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.snapshots import Snapshots
@@ -45,6 +46,8 @@ class MissingFiles:
             return True
         segments = log.unread + log.segments
         gone = [segment for segment in segments if not self._disk.exists(log.path(segment))]
+        if gone and (writer.lacks_room or self._snapshots.has_failed):
+            self._make_room(gone, applied_index)
         if gone or self._is_at_risk or not segments:
             writer.find_directory()
             if writer.is_cutting:
@@ -72,6 +75,12 @@ class MissingFiles:
         """The node ends."""
         if self._is_at_risk:
             logger.error("the node ends before all that the removed files held is stored anew: its next start will lack that")
+
+    def _make_room(self, gone: list[int], applied_index: int) -> None:
+        """Closes those that are applied: who has removed them from a full disk gets no room by it before."""
+        log = self._writer.log
+        ends = pairwise([*log.segments, log.last_index + 1])
+        log.files.keep([segment for segment, end in ends if segment not in gone or end > applied_index + 1])
 
     def _warn(self, path: str) -> None:
         if not self._is_at_risk:

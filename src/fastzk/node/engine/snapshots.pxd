@@ -32,7 +32,7 @@ cdef class Snapshots:
     cdef long long _begun_bytes
     cdef long long _most_bytes
     cdef bint _has_shrunk
-    cdef bint _has_failed
+    cdef readonly bint has_failed
     cdef object _files
     cdef readonly set removed
     cdef set _held

@@ -97,7 +97,7 @@ class Snapshots:
         self._begun_bytes = self._most_bytes = snapshot_bytes(arena)
         # The disk is short of room, and deletes have made some, which only the next one gives back.
         self._has_shrunk = False
-        self._has_failed = False  # the last one, so that the next is not tried at once
+        self.has_failed = False  # the last one, so that the next is not tried at once
         # The log behind the oldest snapshot kept is still to be removed.
         self._is_purge_due = True
         # The newest that this node has begun with, or has written to its end.
@@ -116,7 +116,7 @@ class Snapshots:
         self._bytes += len(batch.payload)
         self._blocks += 1
         pace = self._pace
-        is_wanted = self._has_shrunk or (self._is_urgent and not self._has_failed)
+        is_wanted = self._has_shrunk or (self._is_urgent and not self.has_failed)
         if is_wanted or (self._thrifty_bytes and self._bytes >= self._thrifty_bytes):
             self._entries = pace.entries
         if self._entries < pace.entries and self._bytes < pace.log_bytes and self._blocks < pace.blocks:
@@ -132,7 +132,7 @@ class Snapshots:
 
     def renew(self, now_ms: int) -> bool:
         """The disk no longer has all of the tree (missing_files.py).  True: one is due, or under way."""
-        if self._run is None and (not self._has_failed or now_ms - self._renewed_ms >= RENEW_MS):
+        if self._run is None and (not self.has_failed or now_ms - self._renewed_ms >= RENEW_MS):
             self._entries, self._renewed_ms = self._pace.entries, now_ms
         return self._run is not None or self._entries >= self._pace.entries
 
@@ -140,9 +140,9 @@ class Snapshots:
         """One that replace() or renew() has asked for waits for no batch: to commit one may take the node that needs it."""
         if self._run is None and self._entries >= self._pace.entries:
             self._entries = self._bytes = self._blocks = 0
-            end = self._writer.end_before(self._machine.applied_index + 1)
-            assert end is not None, "whole blocks are applied"
-            self._begin(end, history, members)
+            machine = self._machine
+            checksum = machine.applied_checksum or self._writer.log.end_at(machine.applied_index)[1].last_checksum
+            self._begin(End(machine.applied_index, machine.applied_zxid, machine.applied_time_ms, checksum), history, members)
 
     def needed(self) -> int | None:
         """Bytes that the log must leave free while one is under way: for its rest, and for what the tree has grown by meanwhile.
@@ -195,7 +195,7 @@ class Snapshots:
     def _end(self, run: SnapshotRun) -> None:
         assert self._job is not None, "a run without a job"
         run.release()
-        self._has_failed = run.error is not None
+        self.has_failed = run.error is not None
         if run.error is not None:
             logger.warning("the snapshot at entry %d was given up: %s; the log is kept on", self._job.meta.index, run.error)
         else:
