@@ -71,6 +71,7 @@ def test_writes_go_on_while_the_log_for_a_follower_does_not_come_from_the_disk(t
             for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than it keeps in memory, or in a file
                 client.set("/large", VALUE)
             leader_log = sorted((leader.data_dir / "log").glob("log.*"))
+            shutil.copy(leader_log[0], tmp_path / "copy").replace(leader_log[0])  # no lease is given on what the leader keeps open
             write_while_it_hangs(nodes, client, behind, leader_log[0])
 
 
