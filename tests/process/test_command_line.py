@@ -373,15 +373,16 @@ def test_status_says_when_one_of_several_servers_stands_alone(node: Ensemble) ->
 
 def test_a_command_is_ended_when_its_lock_is_lost(node: Ensemble, client: Client) -> None:
     """Who holds the lock is stopped for longer than its session lives, and goes on."""
-    command = [PROGRAM, "-s", node.native_hosts, "--timeout", "4", "lock", "/l", "--", "sleep", "60"]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as holding:
-        wait_for(lambda: client.exists("/l") and client.get_children("/l"), WAIT_S, "the lock to be taken")
+    command = [PROGRAM, "-s", node.native_hosts, "--timeout", "4", "lock", "/l", "--", "sh", "-c", "echo runs; exec sleep 60"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as holding:
+        assert holding.stdout.readline() == "runs\n"  # who is stopped before it knows of its znode takes the lock anew
+        assert client.get_children("/l")
         holding.send_signal(signal.SIGSTOP)
         wait_for(lambda: not client.get_children("/l"), WAIT_S, "the session to end")
         holding.send_signal(signal.SIGCONT)
         _, told = holding.communicate(timeout=WAIT_S)
     assert holding.returncode == 128 + signal.SIGTERM
-    assert "and with it the right to run sleep" in told
+    assert "and with it the right to run sh:" in told
 
 
 @pytest.mark.parametrize("word", ["lock", "elect"])
