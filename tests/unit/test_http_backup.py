@@ -31,13 +31,15 @@ def test_who_leaves_at_any_time_keeps_nobody_from_the_next_one(tmp_path: Path) -
 
     async def story() -> None:
         backups = Backups(str(path))
-        for wait_s in (0.0, 0.1):
+        for wait_s in (0.0, 0.02, 0.1, 1.0):
             asked = asyncio.create_task(backups.answer())
             await asyncio.sleep(wait_s)
             with pytest.raises(BackupError, match="a backup is being made"):
                 await backups.answer()
             asked.cancel()
             await asyncio.gather(asked, return_exceptions=True)
+            if not asked.cancelled():  # it was ready before: the server closes what it has been given
+                await asked.result().content.aclose()
         answer = await backups.answer()
         assert not isinstance(answer.content, bytes)
         await answer.content.aclose()  # as the server does when the client has not even taken the headers
