@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from support.world.draw import HARDSHIPS, only
+from support.world.hardships import CLEAN_UPS
 from support.world.world import Simulation
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -76,7 +77,9 @@ def test_no_copy_is_put_back_over_a_vote_whose_winner_still_waits_for_its_disk()
     Simulation(42099214, events=20_000).run()
 
 
-def test_a_segment_is_removed_before_the_engine_has_heard_of_it() -> None:
+def test_a_segment_is_removed_before_the_engine_has_heard_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delitem(CLEAN_UPS, "emptied")
+    monkeypatch.delitem(CLEAN_UPS, "replaced")
     Simulation(89, events=20_000, change=only("cleaned_up", 89)).run()
 
 

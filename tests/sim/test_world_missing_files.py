@@ -8,6 +8,7 @@ from calm import Calm, applied_index, is_serving
 from fastzk.node.engine.snapshots import RENEW_MS, SnapshotPace
 from fastzk.storage.snapshots import SnapshotJob
 from support.world.draw import Draw
+from support.world.hardships import CLEAN_UPS
 from support.world.node import Host
 
 pytestmark = pytest.mark.usefixtures("quiet_engine")
@@ -37,10 +38,10 @@ def used(kept: int = 2) -> Calm:
     return world
 
 
-def remove(host: Host, which: str) -> None:
+def remove(host: Host, which: str, how: str = "removed") -> None:
     log, store = host.core.log, host.core.snapshots.store
     for path in REMOVED[which]([*map(log.path, log.segments)], [*map(store.path, store.list())]):
-        host.disk.remove(path)
+        CLEAN_UPS[how](host.disk, path)
     host.disk.sync_dir(log.directory)
     host.disk.sync_dir(store.directory)
 
@@ -57,11 +58,12 @@ def assert_all_start_whole(world: Calm) -> None:
 
 @pytest.mark.parametrize("rate", [0, 150], ids=["idle", "busy"])
 @pytest.mark.parametrize("which", REMOVED)
-def test_all_nodes_lose_the_same_files_and_nothing_else(which: str, rate: int) -> None:
+@pytest.mark.parametrize("how", CLEAN_UPS)
+def test_all_nodes_lose_the_same_files_and_nothing_else(how: str, which: str, rate: int) -> None:
     world = used()
     cores = [host.core for host in world.hosts.values()]
     for host in world.hosts.values():
-        remove(host, which)
+        remove(host, which, how)
     world.write(seconds=2, rate=rate)
     world.run_for(3)
     assert [host.core for host in world.hosts.values()] == cores, "one has ended"
@@ -155,12 +157,13 @@ def test_a_log_is_cut_in_a_segment_that_is_gone() -> None:
     assert_all_start_whole(world)
 
 
-def test_a_full_disk_gets_the_room_of_what_is_removed() -> None:
+@pytest.mark.parametrize("how", CLEAN_UPS)
+def test_a_full_disk_gets_the_room_of_what_is_removed(how: str) -> None:
     world = used()
     host = world.leader_host()
     log, free_bytes = host.core.log, host.disk.free_bytes
     host.disk.free_bytes = 0
-    remove(host, "all")
+    remove(host, "all", how)
     world.run_for(2)
     assert not any(map(log.files.has, log.segments))
     host.disk.free_bytes = free_bytes

@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Literal, TypeVar
 
+from fastzk.storage.disk import Status
 from fastzk.storage.segments import SECTOR
 
 SIZE = 1 << 40
@@ -238,6 +239,11 @@ class SimulatedDisk:
         is_directory = path in self._directories or any(name.startswith(f"{path}/") for name in self._files)
         return path in self._files or is_directory
 
+    def status(self, path: str) -> Status:
+        """Of a file; any may have holes."""
+        inode = self._files.get(path)
+        return Status() if inode is None else Status((1, id(inode)), len(inode.now))
+
     def settle(self, path: str) -> None:
         self.operation(path)
         inode = self._files[path]
@@ -300,6 +306,17 @@ class SimulatedDisk:
         self._unreadable.discard(path)
         inode = _Inode(bytearray(content), bytes(content))
         self._files[path] = self._synced_files[path] = inode
+
+    def empty(self, path: str) -> None:
+        """Another program cuts a file to nothing."""
+        inode = self._files[path]
+        inode.now.clear()
+        inode.lost.clear()
+        inode.keep()
+
+    def replace_by_copy(self, path: str) -> None:
+        """Another program gives a file's name to a copy of it."""
+        self.put(path, self.content(path))
 
     def flip(self, path: str, offset: int, mask: int = 1) -> None:
         """The medium changes bits of one byte."""

@@ -18,6 +18,7 @@ import pytest
 from fastzk.config import Address
 from fastzk.state.members import Members
 from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify, whose_file
+from fastzk.storage.directory_lock import is_in_use
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import LogWriter, SegmentLog
@@ -95,6 +96,24 @@ def test_another_node_or_format_is_refused(tmp_path: Path) -> None:
         (path / "identity").write_text(text)
         (path / "log" / "log.0000000000000001").write_bytes(b"")
         refused(path, "not right")
+
+
+def test_a_directory_stays_claimed_when_its_lock_is_removed_as_stale(tmp_path: Path) -> None:
+    """By the lock that systemd-tmpfiles looks for, too."""
+    directory = DataDirectory.claim(str(tmp_path), 3)
+    (tmp_path / "lock").unlink()
+    refused(tmp_path, "in use by another process")
+    assert is_in_use(str(tmp_path))
+    directory.close()
+    assert not is_in_use(str(tmp_path))
+    claim(tmp_path)
+
+
+def test_the_lock_of_an_older_version_counts(tmp_path: Path) -> None:
+    with (tmp_path / "lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        assert is_in_use(str(tmp_path))
+        refused(tmp_path, "in use by another process")
 
 
 def test_one_process_at_a_time(tmp_path: Path) -> None:

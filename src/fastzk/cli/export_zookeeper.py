@@ -41,8 +41,8 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
     Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: TARGET has what it had last."""
     from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.data_directory import IDENTITY_NAME
+    from fastzk.storage.directory_lock import is_in_use
     from fastzk.storage.new_history import begin_history, epoch_above
-    from fastzk.storage.stored_state import is_in_use
     from fastzk.zookeeper._snapshot_writer import SnapshotWriter
     from fastzk.zookeeper.new_directory import PIECE_BYTES, check_target, write_directory
 

@@ -1,6 +1,6 @@
 """Whose data a directory holds, and that only one process uses it.
 
-    DATA/lock       held with flock as long as the process lives, however it ends
+    DATA/lock       storage/directory_lock.py
     DATA/log/       storage/log.py
     DATA/vote       storage/vote.py
     DATA/soundness  storage/soundness.py
@@ -19,18 +19,17 @@ is opened, if --peers names the nodes that it names.  Format 3 is the same, but 
 the versions that would take those for damaged.  A directory that begins another history (storage/new_history.py) is made so."""
 
 import errno
-import fcntl
 import os
 import pwd
 import re
-import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 
 from fastzk._core.apply.machine import RULES
 from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, owner_of, read_file, replace_file
-from fastzk.storage.disk import DIRECTORY_MODE, FILE_MODE, Disk, RealDisk
+from fastzk.storage.directory_lock import LOCK_NAME, lock
+from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
 from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
@@ -40,7 +39,6 @@ FORMAT_VERSION = 2  # of a directory that is made
 STAMPED_FORMAT = 3
 LOG_NAME = "log"
 IDENTITY_NAME = "identity"
-LOCK_NAME = "lock"
 MEMBERS_NAME = "members"
 RULES_NAME = "rules"
 SNAPSHOTS_NAME = "snapshots"
@@ -57,9 +55,6 @@ _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
 _LINE_SIZE_MAX = 160
 _VERSIONS = re.compile(rb"\nversion \d+\n")  # of members: how often they were changed
 _MEMBER_IDS = re.compile(rb"^member (\d+) ", re.MULTILINE)
-# Who only asks whether a directory is in use holds its lock for a moment; a node that was killed until the kernel has taken back
-# its memory, which may be gigabytes.
-_LOCK_TRIES, _LOCK_PAUSE_S = 100, 0.02
 
 
 class IdentityError(Exception):
@@ -80,14 +75,15 @@ class Identity:
 class DataDirectory:
     """A node's data directory, claimed for this process until close()."""
 
-    def __init__(self, path: str, node_id: int, identity: Identity, lock_fd: int, *, is_new: bool = False) -> None:
+    def __init__(self, path: str, node_id: int, identity: Identity, held: ExitStack, *, is_new: bool = False) -> None:
         self.path = path
         self.is_new = is_new
         self.node_id = node_id
         self.uid = identity.uid
         self.members = identity.members
         self.notes = identity.notes
-        self._lock_fd = lock_fd
+        self._held = held
+        self._inode = RealDisk().status(path).inode
 
     @classmethod
     def claim(cls, path: str, node_id: int, voters: Sequence[int] = (), members: bytes = b"") -> "DataDirectory":
@@ -98,29 +94,32 @@ class DataDirectory:
         Whether what it holds can be read is for storage/recovery.py to say."""
         _refuse_strangers(path)
         try:
-            lock_fd = lock(path)
+            held = lock(path)
         except OSError as e:
             raise IdentityError(f"{path}: {_explain(e)}") from e
         try:
             is_new = not os.path.exists(f"{path}/{IDENTITY_NAME}")
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
-            return cls(path, node_id, identity, lock_fd, is_new=is_new)
+            return cls(path, node_id, identity, held, is_new=is_new)
         except OSError as e:
-            os.close(lock_fd)
+            held.close()
             raise IdentityError(f"{e.filename or path}: {_explain(e)}") from e
         except BaseException:
-            os.close(lock_fd)
+            held.close()
             raise
 
     @property
     def log_path(self) -> str:
         return f"{self.path}/{LOG_NAME}"
 
+    def check(self) -> None:
+        """Raises IdentityError when its path no longer leads to it."""
+        check_still_there(self.path)
+        check_not_replaced(RealDisk(), self.path, self._inode)
+
     def close(self) -> None:
         """Gives the directory free."""
-        if self._lock_fd >= 0:
-            os.close(self._lock_fd)
-            self._lock_fd = -1
+        self._held.close()
 
 
 @contextmanager
@@ -138,7 +137,7 @@ def claimed(path: str) -> Iterator[None]:
             owner = os.stat(path)
             os.setegid(owner.st_gid)
             os.seteuid(owner.st_uid)
-        fd = lock(path)
+        held = lock(path)
     except OSError as error:
         os.seteuid(user)
         os.setegid(group)
@@ -146,7 +145,7 @@ def claimed(path: str) -> Iterator[None]:
     try:
         yield
     finally:
-        os.close(fd)
+        held.close()
         os.seteuid(user)
         os.setegid(group)
 
@@ -336,6 +335,15 @@ def check_still_there(path: str) -> None:
         raise IdentityError(f"{path}: was removed while the node was running; the node ends, since it can store nothing")
 
 
+def check_not_replaced(disk: Disk, path: str, inode: tuple[int, int]) -> None:
+    """Raises IdentityError when another directory has the path, as after a mount or by a changed link: a copy is behind."""
+    if disk.status(path).inode != inode and disk.exists(f"{path}/{IDENTITY_NAME}"):
+        raise IdentityError(
+            f"{path}: is another directory than the one that the node has written to, and may lack its last writes; "
+            "the node ends. Start it with the former one, or with a copy of that which is made now"
+        )
+
+
 def _told(voters: str) -> str:
     return f"nodes {voters}" if "," in voters else f"node {voters} alone"
 
@@ -361,35 +369,6 @@ def _refuse_strangers(path: str) -> None:
         raise IdentityError(text)
     if strange:
         raise IdentityError(_STRANGE.format(path, strange[0]))
-
-
-_UNLOCKED = (
-    "the file system has no locks, so that two processes could write there at once; mount it with locks, or keep the data on "
-    "another one, such as ext4 on a disk of this machine"
-)
-
-
-def lock(path: str) -> int:
-    """Claims a directory, which is made if need be, for as long as the descriptor is open.  Raises OSError."""
-    if not os.path.lexists(path):
-        parent = os.path.dirname(os.path.abspath(path))
-        os.makedirs(parent, exist_ok=True)
-        os.mkdir(path, DIRECTORY_MODE)
-        RealDisk().sync_dir(parent)
-    fd = os.open(f"{path}/{LOCK_NAME}", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, FILE_MODE)
-    for tries_left in reversed(range(_LOCK_TRIES)):
-        try:
-            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            break
-        except OSError as error:
-            if tries_left and error.errno == errno.EWOULDBLOCK:
-                time.sleep(_LOCK_PAUSE_S)
-                continue
-            os.close(fd)
-            if error.errno in (errno.ENOLCK, errno.ENOSYS, errno.EOPNOTSUPP):
-                raise OSError(error.errno, _UNLOCKED) from error
-            raise
-    return fd
 
 
 def whose_file(path: object) -> str:

@@ -18,7 +18,7 @@ import os
 import threading
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from fastzk.storage._pages import is_memory, resident
 from fastzk.storage.extents import unwritten
@@ -34,6 +34,14 @@ _UNSYNCED = (
     "the file system syncs no directories, so that a power failure could take whole files of acknowledged writes; "
     "keep the data on another one, such as ext4 on a disk of this machine"
 )
+
+
+class Status(NamedTuple):
+    """Of what a path stands for; all 0 where that is nothing."""
+
+    inode: tuple[int, int] = (0, 0)  # with its device: no other has it while somebody has this one open
+    size: int = 0
+    taken: int = 0  # bytes of the disk
 
 
 class File(Protocol):
@@ -96,6 +104,8 @@ class Disk(Protocol):
         ...
 
     def exists(self, path: str) -> bool: ...
+
+    def status(self, path: str) -> Status: ...
 
     def room(self, directory: str) -> tuple[int, int]:
         """Bytes that are free for what is in a directory, and the size of its file system."""
@@ -294,6 +304,13 @@ class RealDisk:
 
     def exists(self, path: str) -> bool:
         return os.path.lexists(path)
+
+    def status(self, path: str) -> Status:
+        try:
+            found = os.stat(path)
+        except OSError:  # as exists() has it
+            return Status()
+        return Status((found.st_dev, found.st_ino), found.st_size, found.st_blocks * BLOCK_BYTES)
 
     def room(self, directory: str) -> tuple[int, int]:
         found = os.statvfs(directory)

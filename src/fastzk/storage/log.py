@@ -532,11 +532,11 @@ class LogWriter:
 
     def _hand_over_cut(self, cut: _Cut) -> None:
         log = self.log
-        if cut.end.last_index == log.last_index and (not log.segments or log.disk.exists(log.path(log.segments[-1]))):
+        if cut.end.last_index == log.last_index and (not log.segments or log.files.is_in_place(log.segments[-1])):
             return
         kept, end, segment, offset = log.end_at(cut.end.last_index)
         assert end == cut.end, f"the log holds {end}, to be cut at {cut.end}"
-        is_gone = not log.disk.exists(log.path(segment))
+        is_gone = not log.files.is_in_place(segment)
         removed = [s for s in reversed(log.segments) if s > (end.last_index if is_gone else segment)]
         del log.segments[len(log.segments) - len(removed) :]
         log.files.keep(log.segments)

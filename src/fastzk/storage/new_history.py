@@ -33,7 +33,6 @@ from fastzk.storage.checked import CheckedText
 from fastzk.storage.data_directory import (
     FORMER_NAME,
     IDENTITY_NAME,
-    LOCK_NAME,
     LOG_NAME,
     MEMBERS_NAME,
     NEXT_NAME,
@@ -47,6 +46,7 @@ from fastzk.storage.data_directory import (
     write_identity,
     write_rules,
 )
+from fastzk.storage.directory_lock import LOCK_NAME
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
 from fastzk.storage.snapshot_file import read_chunks, read_header

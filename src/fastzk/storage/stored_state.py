@@ -13,7 +13,6 @@ Rule: files are opened for reading only.  Rule: the tree takes as much memory he
 
 from __future__ import annotations
 
-import fcntl
 import os
 import time
 from dataclasses import dataclass
@@ -28,7 +27,8 @@ from fastzk._core.tree.namespace import format_tree
 from fastzk.raft.messages import Payload
 from fastzk.state.members import NOWHERE, Member, Members, MembersError
 from fastzk.storage.checked import CheckedText, TextDamaged
-from fastzk.storage.data_directory import IDENTITY_NAME, LOCK_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
+from fastzk.storage.data_directory import IDENTITY_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
+from fastzk.storage.directory_lock import is_in_use
 from fastzk.storage.disk import Disk, File, RealDisk, RealFile
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
@@ -155,21 +155,6 @@ def write_state(state: StoredState, stream: IO[bytes]) -> None:
     finally:
         state.arena.unpin()
         encoder.close()
-
-
-def is_in_use(path: str) -> bool:
-    """Whether a process has claimed a data directory."""
-    try:
-        fd = os.open(f"{path}/{LOCK_NAME}", os.O_RDONLY | os.O_CLOEXEC)
-    except FileNotFoundError:
-        return False
-    try:
-        fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)  # for a moment, which a node that starts waits for
-    except BlockingIOError:
-        return True
-    finally:
-        os.close(fd)
-    return False
 
 
 class _Unchanged(RealDisk):

@@ -20,7 +20,8 @@ from fastzk._core.tree.reads import answer
 from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.state.members import NOWHERE, Members
-from fastzk.storage.data_directory import IDENTITY_NAME, LOCK_NAME, NEXT_NAME, IdentityError, claimed
+from fastzk.storage.data_directory import IDENTITY_NAME, NEXT_NAME, IdentityError, claimed
+from fastzk.storage.directory_lock import LOCK_NAME
 from fastzk.storage.new_history import SEED_BYTES, finish, is_cut_short, is_made_of, write_directory
 from fastzk.storage.segments import End
 from fastzk.storage.stored_state import StoredState

@@ -31,6 +31,7 @@ from typing import TYPE_CHECKING
 
 from fastzk.storage.data_directory import LOG_NAME
 from fastzk.wire.ensemble import Resend, encode
+from support.disk import SimulatedDisk
 from support.world.tough_host import ToughHost
 
 if TYPE_CHECKING:
@@ -48,6 +49,7 @@ LATE_US, LATE_STEP_US = 200_000, 20_000
 MOVED_US = (600_000, 1_500_000)  # in a third of it clients write; the rest is for finding another node
 RESENDS = 10  # and the time in which they are asked for
 RESENDS_US = 600_000
+CLEAN_UPS = {"removed": SimulatedDisk.remove, "emptied": SimulatedDisk.empty, "replaced": SimulatedDisk.replace_by_copy}
 
 
 class Hardships:
@@ -197,9 +199,10 @@ class Hardships:
         world.lossy.add(host.node_id)
         world.unnoticed_us[host.node_id] = max(world.heap.now_us, world.parted_us) + NOTICED_US
         for path in host.disk.paths():
-            if path.rpartition("/")[2].startswith(("log.", "snapshot.")) and self._random.random() < 0.5:
-                self._nemesis.say("cleaned up", f"{host.node_id}: {path} is removed")
-                host.disk.remove(path)
+            if path.rpartition("/")[2].startswith(("log.", "snapshot.")) and (drawn := 2 * self._random.random()) < 1:
+                how = list(CLEAN_UPS)[int(drawn * len(CLEAN_UPS))]
+                self._nemesis.say("cleaned up", f"{host.node_id}: {path} is {how}")
+                CLEAN_UPS[how](host.disk, path)
 
     def _depose(self) -> None:
         leader = self._world.leader()

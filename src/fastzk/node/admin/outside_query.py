@@ -14,7 +14,8 @@ import time
 from contextlib import ExitStack, closing
 
 from fastzk.node.admin.queries import SERVING, Answer, Pieces, Queries
-from fastzk.storage.stored_state import StoredState, is_in_use, read_state
+from fastzk.storage.directory_lock import is_in_use
+from fastzk.storage.stored_state import StoredState, read_state
 
 SILENT_S = 3.0  # a worker that has ended is started anew sooner
 ASK_S, POLL_S = 0.2, 0.01

@@ -1,5 +1,6 @@
 """Segments and snapshots that are removed while the node runs, as by a job that cleans up for ZooKeeper, whose names they have.
 
+A file that is emptied counts as removed, and so does a segment in whose place another file stands, be it a copy.
 The tree is in memory and the segments are open, so nothing is lost yet; but the next start would find it so.  In this order:
 
     a directory is gone                          it is made again
@@ -19,7 +20,7 @@ from itertools import pairwise
 
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.snapshots import Snapshots
-from fastzk.storage.data_directory import IDENTITY_NAME
+from fastzk.storage.data_directory import IDENTITY_NAME, check_not_replaced
 from fastzk.storage.log import LogWriter
 
 LOOK_MS = 1000  # from one look that finds all to the next
@@ -34,18 +35,22 @@ class MissingFiles:
         self._data_dir = data_dir
         self._writer = writer
         self._disk = writer.log.disk
+        self._inode = self._disk.status(data_dir).inode
         self._snapshots = snapshots
         self._files = files
         self.due_ms = 0  # of the next look
         self._is_at_risk = self._is_making = False
 
     def look(self, now_ms: int, applied_index: int) -> bool:
-        """Takes the next step; the log may begin later then.  False: all is there, or nothing can be done now.  Raises OSError."""
+        """Takes the next step; the log may begin later then.  False: all is there, or nothing can be done now.
+
+        Raises OSError, or IdentityError."""
+        check_not_replaced(self._disk, self._data_dir, self._inode)
         writer, log, store, newest = self._writer, self._writer.log, self._snapshots.store, self._snapshots.newest_index
         if self._makes([log.directory, store.directory]):
             return True
         segments = log.unread + log.segments
-        gone = [segment for segment in segments if not self._disk.exists(log.path(segment))]
+        gone = [segment for segment in segments if not log.files.is_in_place(segment)]
         if gone and (writer.lacks_room or self._snapshots.has_failed):
             self._make_room(gone, applied_index)
         if gone or self._is_at_risk or not segments:
@@ -54,7 +59,7 @@ class MissingFiles:
                 return not writer.lacks_room
         # First index of the log that is whole; 0: there is no such segment.
         whole_from = min((segment for segment in segments if segment > gone[-1]), default=0) if gone else 1
-        has_snapshot = not newest or self._disk.exists(store.path(newest))
+        has_snapshot = not newest or self._disk.status(store.path(newest)).size > 0
         if gone and has_snapshot:
             writer.remove_before(min(whole_from or segments[-1], newest + 1))
         if not whole_from:
@@ -67,7 +72,7 @@ class MissingFiles:
         if self._is_at_risk:
             logger.warning("all that the removed files held is on the disk again")
         elif gone:
-            logger.info("%s has been removed by somebody else; a snapshot holds what it did", log.path(gone[-1]))
+            logger.info("%s has been removed, emptied or replaced; a snapshot holds what it did", log.path(gone[-1]))
         self._is_at_risk, self.due_ms = False, now_ms + LOOK_MS
         return False
 
@@ -80,11 +85,12 @@ class MissingFiles:
         """Closes those that are applied: who has removed them from a full disk gets no room by it before."""
         log = self._writer.log
         ends = pairwise([*log.segments, log.last_index + 1])
-        log.files.keep([segment for segment, end in ends if segment not in gone or end > applied_index + 1])
+        log.files.let_go([segment for segment, end in ends if segment in gone and end <= applied_index + 1])
 
     def _warn(self, path: str) -> None:
         if not self._is_at_risk:
-            logger.warning("%s is gone, and a start needs it: do not stop this node until all is on the disk again", path)
+            what = "has been emptied or replaced, so what it held " if self._disk.exists(path) else ""
+            logger.warning("%s %sis gone, and a start needs it: do not stop this node until all is on the disk again", path, what)
         self._is_at_risk = True
 
     def _makes(self, directories: list[str]) -> bool:

@@ -40,7 +40,7 @@ from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, IdentityError, check_still_there, whose_file
+from fastzk.storage.data_directory import DataDirectory, IdentityError, whose_file
 from fastzk.storage.log import LogDamaged, LogFailed
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
@@ -418,8 +418,8 @@ class Supervisor:
         logger.error("the engine %s; the node ends", _describe(status))
 
     def _has_room(self) -> bool:
-        """Whether a start would find some on the disk.  Raises IdentityError when it would find no data."""
-        check_still_there(str(self._config.data_dir))
+        """Whether a start would find some on the disk.  Raises IdentityError when it would not find this node's data."""
+        self._directory.check()
         found = os.statvfs(self._config.data_dir)
         return found.f_bavail * found.f_frsize >= START_BYTES
 
