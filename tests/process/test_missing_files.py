@@ -102,7 +102,7 @@ def test_a_node_does_not_go_on_with_a_copy_of_its_directory(disk: Path, is_stopp
         node.data_dir.rename(former)
         copy.rename(node.data_dir)
         if is_stopped:
-            node.stop()
+            assert node.stop() == 2
         wait_for(lambda: "is another directory than the one" in node.log_tail(), 10, "the node to say so")
         node.kill9()
         shutil.rmtree(node.data_dir)

@@ -78,9 +78,15 @@ def test_no_copy_is_put_back_over_a_vote_whose_winner_still_waits_for_its_disk()
 
 
 def test_a_segment_is_removed_before_the_engine_has_heard_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(CLEAN_UPS, "emptied")
-    monkeypatch.delitem(CLEAN_UPS, "replaced")
+    monkeypatch.setitem(CLEAN_UPS, "emptied", CLEAN_UPS["removed"])
+    monkeypatch.setitem(CLEAN_UPS, "replaced", CLEAN_UPS["removed"])
     Simulation(89, events=20_000, change=only("cleaned_up", 89)).run()
+
+
+def test_a_node_that_must_read_an_emptied_segment_ends_and_gets_all_back() -> None:
+    world = Simulation(6, events=20_000, change=only("cleaned_up", 6))
+    world.run()
+    assert world.counts["ends: LogDamaged"]
 
 
 def test_the_power_goes_in_files_that_are_written_over() -> None:

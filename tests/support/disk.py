@@ -14,6 +14,7 @@ later syncs say, until settle() forgets them, they are cut off, or the power goe
 
 import errno
 from dataclasses import dataclass, field
+from itertools import count
 from random import Random
 from typing import Literal, TypeVar
 
@@ -49,6 +50,7 @@ class _Inode:
     changes: list[_Change] = field(default_factory=list)
     # Pages that a failed sync has lost: what is read of them is not on the disk.
     lost: set[int] = field(default_factory=set)
+    number: int = field(default_factory=count().__next__, compare=False)
 
     def keep(self) -> None:
         """Everything is on the disk but what stands on lost pages."""
@@ -178,6 +180,8 @@ class SimulatedDisk:
         # Since the last sync of their directory, what became of names: made, removed, or, in one step, renamed.
         self._entries: list[list[_Name]] = []
         self._directories: set[str] = set()
+        # Paths of those that empty() has cut.
+        self.emptied: set[str] = set()
         # Files that cannot be read.
         self._unreadable: set[str] = set()
         self._stop_at = self._fail_at = 0
@@ -242,7 +246,7 @@ class SimulatedDisk:
     def status(self, path: str) -> Status:
         """Of a file; any may have holes."""
         inode = self._files.get(path)
-        return Status() if inode is None else Status((1, id(inode)), len(inode.now))
+        return Status() if inode is None else Status((1, inode.number), len(inode.now))
 
     def settle(self, path: str) -> None:
         self.operation(path)
@@ -310,6 +314,7 @@ class SimulatedDisk:
     def empty(self, path: str) -> None:
         """Another program cuts a file to nothing."""
         inode = self._files[path]
+        self.emptied.add(path)
         inode.now.clear()
         inode.lost.clear()
         inode.keep()

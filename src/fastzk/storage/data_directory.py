@@ -340,7 +340,7 @@ def check_not_replaced(disk: Disk, path: str, inode: tuple[int, int]) -> None:
     if disk.status(path).inode != inode and disk.exists(f"{path}/{IDENTITY_NAME}"):
         raise IdentityError(
             f"{path}: is another directory than the one that the node has written to, and may lack its last writes; "
-            "the node ends. Start it with the former one, or with a copy of that which is made now"
+            "the node ends. Start it with the former one, if that is still there: else only other nodes can have them"
         )
 
 

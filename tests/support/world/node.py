@@ -24,7 +24,7 @@ from fastzk.node.engine.worker_links import NodeStatus
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import AppendReply, Range, Synced
 from fastzk.storage.data_directory import IdentityError, identify
-from fastzk.storage.log import LogFailed, SegmentLog
+from fastzk.storage.log import LogDamaged, LogFailed, SegmentLog
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.segments import End
 from fastzk.storage.snapshots import SnapshotJob
@@ -338,7 +338,9 @@ class Host:
             world.count("starts anew: tree" if "tree" in str(wish) else "snapshot fetched")
             self.fail(wish)
             return
-        except (LogFailed, OSError) as error:
+        except (LogFailed, LogDamaged, OSError) as error:
+            if isinstance(error, LogDamaged) and error.file not in disk.emptied:
+                raise
             self.fail(error)
             return
         except Diverged as error:

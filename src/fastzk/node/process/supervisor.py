@@ -459,7 +459,7 @@ class Supervisor:
                 self._wait_for(self._engine_pid, ENGINE_END_S)
                 status = 1
             self._engine_pid = 0
-            self._status = 0 if status in ENDED_AS_TOLD else 1
+            self._status = 0 if status in ENDED_AS_TOLD else 2 if status == 2 else 1
         elif self._restart_s is not None:
             self._status = 0
 
