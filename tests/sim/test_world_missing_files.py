@@ -73,6 +73,15 @@ def test_all_nodes_lose_the_same_files_and_nothing_else(how: str, which: str, ra
     assert_all_start_whole(world)
 
 
+def test_writes_behind_a_copy_of_the_log_are_kept_though_too_few_for_a_snapshot() -> None:
+    world = used()
+    for host in world.hosts.values():
+        remove(host, "log", "replaced")
+    world.write(seconds=0.1, rate=50)
+    world.run_for(3)
+    assert_all_start_whole(world)
+
+
 def test_a_follower_needs_no_writer_however_often_it_happens() -> None:
     world = used()
     for _ in range(3):

@@ -7,9 +7,10 @@ import errno
 import fcntl
 import os
 import pwd
+import shutil
 import subprocess
 import sys
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from random import Random
 
@@ -107,6 +108,20 @@ def test_a_directory_stays_claimed_when_its_lock_is_removed_as_stale(tmp_path: P
     directory.close()
     assert not is_in_use(str(tmp_path))
     claim(tmp_path)
+
+
+def test_a_link_that_is_changed_to_a_copy_is_told(tmp_path: Path) -> None:
+    """Before a node starts itself anew, as when it has waited for room."""
+    claim(tmp_path / "full")
+    shutil.copytree(tmp_path / "full", tmp_path / "roomy")
+    link = tmp_path / "data"
+    link.symlink_to("full")
+    with closing(DataDirectory.claim(str(link), 3)) as directory:
+        directory.check()
+        link.unlink()
+        link.symlink_to("roomy")
+        with pytest.raises(IdentityError, match="is another directory than the one"):
+            directory.check()
 
 
 def test_the_lock_of_an_older_version_counts(tmp_path: Path) -> None:
