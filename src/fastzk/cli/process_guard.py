@@ -10,6 +10,7 @@
 Else it ends when the command does, with its exit code as a shell tells it, and leaves alone what that has left in the background.
 
 Rule: orphans become the warden's children, so that nothing escapes it by the end of what had started it.
+Rule: signals are blocked, and asked for: a handler does not run for one that comes just as a wait begins.
 Rule: a signal that was ignored when all this began (nohup) stays so."""
 
 import contextlib
@@ -17,7 +18,6 @@ import os
 import signal
 import sys
 from collections.abc import Iterable
-from types import FrameType
 from typing import NoReturn
 
 from fastzk.node.process._prctl import adopt_orphans, set_death_signal
@@ -26,6 +26,7 @@ from fastzk.node.process.child import die_with_parent, set_name
 KILL_ALL = signal.SIGUSR2
 ORDERS = (signal.SIGTERM, signal.SIGHUP, KILL_ALL)
 OF_TERMINALS = (signal.SIGINT, signal.SIGQUIT)  # which tells the command, too
+BLOCKED = (*ORDERS, *OF_TERMINALS, signal.SIGCHLD)
 IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
 NOT_FOUND, NOT_STARTED = 127, 126  # as shells have it
 
@@ -35,48 +36,52 @@ class ProcessGuard:
 
     def __init__(self) -> None:
         self._is_ending = False
-        self._is_interrupted = False
+        self._ignored = [number for number in (*ORDERS, *OF_TERMINALS) if signal.getsignal(number) is signal.SIG_IGN]
+        self._orders = {KILL_ALL, *(number for number in ORDERS if number not in self._ignored)}
 
     def run(self, command: list[str]) -> int:
         """Runs it, and gives its exit code.  A Ctrl-C that comes before it is there keeps it from beginning."""
-        signal.pthread_sigmask(signal.SIG_BLOCK, {*ORDERS, *OF_TERMINALS})  # what comes now is for a command that is there
-        ignored = [number for number in (*ORDERS, *OF_TERMINALS) if signal.getsignal(number) is signal.SIG_IGN]
-        for number in ORDERS:
-            if number == KILL_ALL or number not in ignored:
-                signal.signal(number, self._on_order)
-        for number in OF_TERMINALS:
-            if number not in ignored:
-                signal.signal(number, self._on_interrupt)
+        signal.pthread_sigmask(signal.SIG_BLOCK, BLOCKED)
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # none comes where it is ignored
         adopt_orphans()
         set_death_signal(KILL_ALL)
-        own = os.getpid()
-        if early := [number for number in OF_TERMINALS if number in signal.sigpending()]:
-            return 128 + early[0]
+        own, (waiting_fd, holding_fd) = os.getpid(), os.pipe()
         pid = os.fork()
         if pid == 0:
-            _become(command, own, ignored)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, {*ORDERS, *OF_TERMINALS})
+            os.close(holding_fd)
+            os.read(waiting_fd, 1)
+            _become(command, own, self._ignored)
+        if early := self._interrupt():  # behind the fork: from there on the terminal tells both
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
+            return 128 + early
+        os.close(holding_fd)
         return self._wait(pid)
 
     def _wait(self, pid: int) -> int:
         code = 0
         while True:
             try:
-                ended, status = os.wait()
+                ended, status = os.waitpid(-1, os.WNOHANG)
             except ChildProcessError:
                 return code
+            if not ended or self._orders & signal.sigpending():
+                number = signal.sigwait({*self._orders, signal.SIGCHLD})
+                if number != signal.SIGCHLD:
+                    self._on_order(number)
             if ended == pid:
                 code = os.waitstatus_to_exitcode(status)
                 code = code if code >= 0 else 128 - code
-                if self._is_interrupted and code > 128 and not self._is_ending:
-                    self._on_order(signal.SIGTERM, None)
+                if self._interrupt() and code > 128 and not self._is_ending:
+                    self._on_order(signal.SIGTERM)
                 if not self._is_ending:
                     return code
 
-    def _on_interrupt(self, number: int, frame: FrameType | None) -> None:
-        self._is_interrupted = True
+    def _interrupt(self) -> int:
+        """What the terminal has said so far, or 0."""
+        return min(signal.sigpending().intersection(OF_TERMINALS).difference(self._ignored), default=0)
 
-    def _on_order(self, number: int, frame: FrameType | None) -> None:
+    def _on_order(self, number: int) -> None:
         self._is_ending = True
         if number == KILL_ALL:
             kill_all()
@@ -128,7 +133,7 @@ def _become(command: list[str], parent: int, ignored: list[signal.Signals]) -> N
     """In the new process."""
     for number in (*ORDERS, *OF_TERMINALS, *IGNORED_BY_PYTHON):
         signal.signal(number, signal.SIG_IGN if number in ignored else signal.SIG_DFL)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {*ORDERS, *OF_TERMINALS})
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, BLOCKED)
     die_with_parent(parent)
     try:
         os.execvp(command[0], command)
