@@ -89,6 +89,10 @@ def test_a_node_that_must_read_an_emptied_segment_ends_and_gets_all_back() -> No
     assert world.counts["ends: LogDamaged"]
 
 
+def test_the_history_is_damaged_beside_a_log_that_begins_anew() -> None:
+    Simulation(42128745, events=20_000).run()
+
+
 def test_the_power_goes_in_files_that_are_written_over() -> None:
     simulation = Simulation(1, events=EVENTS, change=only("written_over", 1))
     simulation.run()

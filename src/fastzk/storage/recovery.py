@@ -247,8 +247,8 @@ class _Recovery:
                 self.is_log_dropped = True
 
     def _first_checksum(self) -> int:
-        """Of the log's first block, if that is the first of all; else 0."""
-        if self.found.start.last_index or not len(self.found.blocks):
+        """Of the log's first block, if that is the first of all, and stays; else 0."""
+        if self.is_log_dropped or self.found.start.last_index or not len(self.found.blocks):
             return 0
         log = SegmentLog(self.disk, self.log_path, self.found)
         try:
