@@ -106,9 +106,9 @@ def descendants(root: int) -> list[int]:
     for name in os.listdir("/proc"):
         if name.isdigit():
             with contextlib.suppress(OSError), open(f"/proc/{name}/stat", "rb") as file:
-                # Number, name in parentheses, which may hold anything, state, parent...
-                state, parent = file.read().rpartition(b")")[2].split()[:2]
-                if state not in (b"Z", b"X"):
+                # Number, name in parentheses, which may hold anything, its first thread's state, parent...
+                state, parent, *_, threads = file.read().rpartition(b")")[2].split()[:18]
+                if state not in (b"Z", b"X") or int(threads) > 1:
                     children.setdefault(int(parent), []).append(int(name))
     found: list[int] = []
     waiting = [root]

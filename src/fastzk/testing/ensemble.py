@@ -115,8 +115,8 @@ def processes_of(session: int) -> list[int]:
     found = []
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with contextlib.suppress(OSError):
-            # pid (name) state ...; the name may hold anything
-            if os.getsid(pid) == session and Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z":
+            # Other threads than the first may still wait for the disk, and keep all that the process has open.
+            if os.getsid(pid) == session and (process_name(pid) or len(os.listdir(f"/proc/{pid}/task")) > 1):
                 found.append(pid)
     return sorted(found)
 
