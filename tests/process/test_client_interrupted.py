@@ -144,9 +144,10 @@ def test_timeouts_hold_while_the_server_hangs(node: Ensemble) -> None:
         wait_for(lambda: client.sync("/") and not client.get_ephemerals(), WAIT_S, "both members to go")
 
 
-def test_all_have_left_a_barrier_though_its_last_write_hangs(node: Ensemble) -> None:
-    engine = node.node(1).engine_pid()
-    with Client(node.native_hosts) as client:
+def test_all_have_left_a_barrier_though_its_last_write_hangs(disk: Path) -> None:
+    """A node of its own: a worker takes two stops in quick succession for one, and holds reads back after a second of it."""
+    with Ensemble(1, disk) as node, Client(node.native_hosts) as client:
+        engine = node.node(1).engine_pid()
         member = DoubleBarrier(client, "/last", 1)
         assert member.enter()
         os.kill(engine, signal.SIGSTOP)  # its worker still answers reads
