@@ -16,8 +16,6 @@ import logging
 import os
 import queue
 import random
-import resource
-import select
 import threading
 import time
 from collections.abc import Callable
@@ -33,6 +31,7 @@ from fastzk.client.call import Answer, Fired, StateChange
 from fastzk.client.following import Following
 from fastzk.client.server_connection import Link
 from fastzk.client.session import FAREWELL, Phase, Session
+from fastzk.client.zmq_context import running_context
 from fastzk.defs import KeeperState
 from fastzk.transport.lookup import Lookup, Resolver, numeric, resolve
 
@@ -43,9 +42,8 @@ if TYPE_CHECKING:
 # takes these besides.
 DESCRIPTORS = 20
 TLS_DESCRIPTORS = 5
+THREADS = 4  # two are libzmq's; TLS takes one more
 SLOW_S = 2.0  # a function that takes longer keeps the others waiting for too long
-# Two that start at the same time must not count the same descriptors.
-_STARTING = threading.Lock()
 
 _log = logging.getLogger("fastzk.client")
 
@@ -59,8 +57,9 @@ class Driver:
         """on_state is called by the own thread at every change, before anything that follows it is delivered.  tls: connections are
         inside TLS.
 
-        Raises OSError when there are not enough file descriptors."""
-        self._context = _running_context(DESCRIPTORS if tls is None else DESCRIPTORS + TLS_DESCRIPTORS)
+        Raises OSError when there are not enough file descriptors or threads, or a system call is forbidden."""
+        needs = (DESCRIPTORS, THREADS) if tls is None else (DESCRIPTORS + TLS_DESCRIPTORS, THREADS + 1)
+        self._context = running_context(*needs)
         self.callbacks = Callbacks()
         self.lane = CallerIo(session.flow, self.callbacks.put, session.refusal)
         self._session = session
@@ -322,27 +321,6 @@ class Driver:
         self._context.term()
         if self._tunnels is not None:
             self._tunnels.close()
-
-
-def _running_context(needed: int) -> "zmq.Context[zmq.Socket[bytes]]":
-    """A context whose threads have what they need.
-
-    libzmq starts them with the first socket, and ends the whole process when it finds no descriptor for one.  So it is looked first
-    whether there are enough, for the first connection too, and the threads are started at once.  Raises OSError."""
-    found: list[select.epoll] = []  # each closes itself when it goes, also one that a Ctrl-C keeps out of here
-    with _STARTING:
-        try:
-            while len(found) < needed:
-                found.append(select.epoll())
-        except OSError as error:
-            limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-            reason = f"a client needs {needed} file descriptors, and {len(found)} are left of {limit} (ulimit -n)"
-            raise OSError(error.errno, reason) from None
-        finally:
-            found.clear()
-        context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        context.socket(zmq.PAIR).close()
-    return context
 
 
 class _Running:

@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from fastzk.client.tunnels import Tunnel
 
 NO_TLS = "does not speak TLS"
+# Twelve days, long after a lost link was closed.  With -1 libzmq lists the machine's interfaces to forget a lost endpoint, and
+# aborts the process where it gets no netlink socket for that.
+_NEVER_MS = 1 << 30
 _OVER: dict[int, str] = {
     zmq.EVENT_CLOSED: "could not connect",
     zmq.EVENT_CONNECT_RETRIED: "could not connect",
@@ -52,7 +55,7 @@ class Link:
         self.socket: zmq.Socket[bytes] = context.socket(zmq.DEALER)
         try:
             self.socket.linger = 0
-            self.socket.setsockopt(zmq.RECONNECT_IVL, -1)
+            self.socket.setsockopt(zmq.RECONNECT_IVL, _NEVER_MS)
             self.socket.setsockopt(zmq.IMMEDIATE, 1)
             self.socket.setsockopt(zmq.CONNECT_TIMEOUT, connect_ms)
             self.socket.setsockopt(zmq.HANDSHAKE_IVL, connect_ms)
