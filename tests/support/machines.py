@@ -15,6 +15,7 @@ import ctypes
 import os
 import pty
 import re
+import shlex
 import shutil
 import socket
 import subprocess
@@ -28,6 +29,7 @@ from typing import Self
 
 from fastzk.testing.ensemble import Node
 from support.chaos.namespaces import Network, NoNamespaces, enter_own_network
+from support.sandbox import confined, has_sandbox
 
 COMMAND_S_MAX = 90
 HOME = "/srv/admin"  # where nothing is of who runs the tests
@@ -201,11 +203,12 @@ class Machines:
         lines = self.file(number, UNIT).read_text().splitlines()
         unit = dict(line.split("=", 1) for line in lines if "=" in line and not line.startswith("#"))
         user, state = unit["User"], f"/var/lib/{unit['StateDirectory']}"
+        filters = shlex.join(confined(*lines)) if has_sandbox() else ""
         return f"""
             [ -d {state} ] && [ $(stat -c %U {state}) = {user} ] || {{ mkdir -p {state}; chown -R {user}: {state}; }}
             chmod {unit["StateDirectoryMode"]} {state}; umask {unit["UMask"]}; cd /
             set -a; . {unit["EnvironmentFile"]}; set +a
-            exec setpriv --reuid {user} --regid {user} --clear-groups --bounding-set=-all --no-new-privs \\
+            exec {filters} setpriv --reuid {user} --regid {user} --clear-groups --bounding-set=-all --no-new-privs \\
                 {unit["ExecStart"]} {" ".join(self.options)}"""
 
     # All hosts share the cores of one machine.

@@ -44,7 +44,7 @@ from fastzk.config import (
     parse_super_users,
     parse_words,
 )
-from fastzk.node.process import log
+from fastzk.node.process import forbidden, log
 from fastzk.node.process.cores import quota
 from fastzk.node.process.restart import VARIABLE
 from fastzk.node.process.settings import settings_of, write_settings
@@ -500,6 +500,11 @@ def main() -> int:
         return if_interrupted
     except (ConfigError, IdentityError) as error:
         log.say_end(error)
+        return 2
+    except OSError as error:
+        if not forbidden.is_forbidden(error):
+            raise
+        log.say_end(forbidden.what_is_forbidden(error))
         return 2
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import os
-import re
+import time
 from pathlib import Path
 from typing import NamedTuple
 
@@ -62,4 +62,4 @@ def _usage(process: Path) -> tuple[str, Usage]:
 @functools.cache
 def _boot_s() -> int:
     """When the machine was started; asked once, so that nobody seems to be started anew when its clock is put right."""
-    return int(re.findall(r"^btime (\d+)$", Path("/proc/stat").read_text(), re.MULTILINE)[0])
+    return int(time.time() - time.clock_gettime(time.CLOCK_BOOTTIME))  # as /proc/stat has it, which a service may not see

@@ -9,6 +9,7 @@ directory's lock, listening sockets, the arena.  Children ask the kernel to die 
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import logging
 import os
@@ -32,7 +33,7 @@ from fastzk.node.engine.divergence import Diverged
 from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
 from fastzk.node.engine.setup import EngineSetup
-from fastzk.node.process import child, log
+from fastzk.node.process import child, forbidden, log
 from fastzk.node.process.cores import LOOK_S, Cores
 from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import RESTARTS_MAX, RESTARTS_WITHIN_S, STATUS_FULL, STATUS_RESTART, Restarts, StartAnew
@@ -281,19 +282,13 @@ class Supervisor:
         except (LogDamaged, VoteDamaged, RecoveryRefused, Diverged, HistoriesDiffer, IdentityError, ConfigError) as error:
             log.say_end(error)
             status = 2
-        except PermissionError as error:
-            log.say_end(f"{error.filename}: cannot be read or written by this user{whose_file(error.filename)}")
-            status = 2
         except StartAnew as asked:
             logger.warning("the engine is to be started anew: %s", asked)
             status = STATUS_RESTART
         except LogFailed as error:
             status = _say_what_failed(str(error), 0 if error.is_overdrawn else error.code)
         except OSError as error:
-            if error.filename is None:
-                log.say_fault()
-            else:
-                status = _say_what_failed(f"{error.filename}: {error.strerror}", error.errno or 0)
+            status = _say_what_was_refused(error)
         except BaseException:
             log.say_fault()
         finally:
@@ -362,7 +357,8 @@ class Supervisor:
         )
 
     def _run_admin(self) -> None:
-        os.nice(ADMIN_NICENESS)
+        with contextlib.suppress(OSError):  # forbidden by a filter: it serves all the same
+            os.nice(ADMIN_NICENESS)
         from fastzk.node.http.process import HttpConfig, run_http  # with asyncio and h11
 
         os.close(self._arena_fd)
@@ -414,7 +410,7 @@ class Supervisor:
             logger.warning("node %d starts itself anew when there is room", self._config.node_id)
             self._restart_s = time.monotonic() + FULL_S
             return
-        self._status = status if status == 2 else 1
+        self._status = 2 if status in (2, -signal.SIGSYS) else 1
         logger.error("the engine %s; the node ends", _describe(status))
 
     def _has_room(self) -> bool:
@@ -570,6 +566,20 @@ def _has_sockets(directory_fd: int) -> bool:
     return True
 
 
+def _say_what_was_refused(error: OSError) -> int:
+    """Of the error that is being handled; gives the status that its process ends with."""
+    if forbidden.is_forbidden(error):
+        log.say_end(forbidden.what_is_forbidden(error))
+        return 2
+    if error.filename is None:
+        log.say_fault()
+        return 1
+    if isinstance(error, PermissionError):
+        log.say_end(f"{error.filename}: cannot be read or written by this user{whose_file(error.filename)}")
+        return 2
+    return _say_what_failed(f"{error.filename}: {error.strerror}", error.errno or 0)
+
+
 def _say_what_failed(text: str, code: int) -> int:
     """Of what the disk has refused; gives the status that its process ends with."""
     is_full = code in (errno.ENOSPC, errno.EDQUOT)
@@ -578,6 +588,8 @@ def _say_what_failed(text: str, code: int) -> int:
 
 
 def _describe(status: int) -> str:
+    if status == -signal.SIGSYS:
+        return f"was ended by SIGSYS: {forbidden.ADVICE}"
     if status < 0:
         return f"was ended by {signal.Signals(-status).name}"
     return f"ended with status {status}"
