@@ -1,7 +1,7 @@
 """Goal: kazoo's own test suite, as PyPI has it and unchanged, passes on fastzk.
 
 Method: it starts, stops and configures a cluster of ZooKeeper by itself; kazoo_suite/fastzk_cluster.py stands where it
-looks for one.  What it needs beside kazoo comes below build/ on first use.  It skips its tests of Kerberos, gevent and
+looks for one.  What it needs beside kazoo comes below build/ on first use.  It skips its tests of Kerberos and
 eventlet, which are not installed."""
 
 import hashlib

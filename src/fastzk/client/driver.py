@@ -14,10 +14,12 @@ Rules:
 import atexit
 import logging
 import os
-import queue
 import random
+import select
+import sys
 import threading
 import time
+from _queue import SimpleQueue  # gevent puts one for greenlets in the place of queue's
 from collections.abc import Callable
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any
@@ -33,6 +35,7 @@ from fastzk.client.server_connection import Link
 from fastzk.client.session import FAREWELL, Phase, Session
 from fastzk.client.zmq_context import running_context
 from fastzk.defs import KeeperState
+from fastzk.errors import ConfigurationError
 from fastzk.transport.lookup import Lookup, Resolver, numeric, resolve
 
 if TYPE_CHECKING:
@@ -57,7 +60,9 @@ class Driver:
         """on_state is called by the own thread at every change, before anything that follows it is delivered.  tls: connections are
         inside TLS.
 
-        Raises OSError when there are not enough file descriptors or threads, or a system call is forbidden."""
+        Raises OSError when there are not enough file descriptors or threads, or a system call is forbidden; ConfigurationError
+        where threads are greenlets."""
+        _check_patches(is_tls=tls is not None)
         needs = (DESCRIPTORS, THREADS) if tls is None else (DESCRIPTORS + TLS_DESCRIPTORS, THREADS + 1)
         self._context = running_context(*needs)
         self.callbacks = Callbacks()
@@ -75,7 +80,11 @@ class Driver:
         if tls is not None:
             from fastzk.client.tunnels import Tunnels  # with ssl: nobody else waits for it
 
-            self._tunnels = Tunnels(tls)
+            try:
+                self._tunnels = Tunnels(tls)
+            except (OSError, RuntimeError):
+                self._context.term()
+                raise
         # Of the own thread alone.
         self._link: Link | None = None
         self._link_attempt = 0
@@ -102,11 +111,13 @@ class Driver:
             self.callbacks.start()
             self._thread.start()
             atexit.register(self._at_exit)
-        except BaseException:
+        except BaseException as error:
             with self.lane:
                 self._on_state = lambda state: None
             self.forsake()
             self.callbacks.close()
+            if error.args == ("can't start new thread",):  # so there is none to clear away what it has
+                self._finish()
             raise
 
     @property
@@ -323,6 +334,17 @@ class Driver:
             self._tunnels.close()
 
 
+def _check_patches(*, is_tls: bool) -> None:
+    """The own thread waits in compiled code: as a greenlet it would never let another one run.  That of TLS needs epoll."""
+    gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
+    is_green = (gevent and gevent.is_module_patched("threading")) or (eventlet and eventlet.is_monkey_patched("thread"))
+    if is_green or (is_tls and not hasattr(select, "epoll")):
+        raise ConfigurationError(
+            f"gevent or eventlet has patched {'threading' if is_green else 'select'}, which this client needs as it is: "
+            "use kazoo with its handler for them, at the nodes' port for ZooKeeper's clients"
+        )
+
+
 class _Running:
     """A function of the user."""
 
@@ -337,7 +359,7 @@ class Callbacks:
 
     def __init__(self) -> None:
         self.running: _Running | None = None
-        self._queue: queue.SimpleQueue[tuple[Callable[..., object], Any] | None] = queue.SimpleQueue()
+        self._queue: SimpleQueue[tuple[Callable[..., object], Any] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="fastzk-callbacks", daemon=True)
         self._lock = threading.Lock()
         # Moves to False once: from then on nothing is taken.

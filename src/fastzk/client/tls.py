@@ -150,7 +150,7 @@ class Tls:
         if _has_ended(error):
             return "ended the connection instead of speaking TLS"
         if isinstance(error, ssl.SSLError):
-            reason = error.reason or str(error)
+            reason = getattr(error, "reason", None) or str(error)  # one that OpenSSL gave no code for has none
             said = next((text for name, text in _ALERTS.items() if reason.endswith(f"ALERT_{name}")), None)
             return said or f"{NO_TLS} ({reason.lower().replace('_', ' ')})"
         return getattr(error, "strerror", None) or str(error)

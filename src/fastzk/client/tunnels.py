@@ -33,7 +33,11 @@ class Tunnels:
     """The thread, of one client or of many."""
 
     def __init__(self, tls: Tls) -> None:
-        """Raises OSError when there are no descriptors."""
+        """Raises OSError when there are no descriptors, or no Unix sockets."""
+        try:
+            socket.socket(socket.AF_UNIX).close()
+        except OSError as error:  # else each server would seem to be away
+            raise OSError(error.errno, f"a client with TLS needs sockets of AF_UNIX: {error.strerror}") from None
         self.tls = tls
         self.relay = Relay()
         self.open: set[Tunnel] = set()

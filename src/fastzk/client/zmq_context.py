@@ -1,17 +1,16 @@
 """A context of libzmq whose threads run.
 
-libzmq starts them with the first socket, and aborts the whole process when the system refuses them anything.  So all that they
-need is tried first, and they are started at once."""
+libzmq starts them with the first socket, and aborts the whole process when the system refuses them anything.  So what is
+commonly refused is tried first, and they are started at once."""
 
 import errno
 import os
 import resource
-import select
 import threading
 
 import zmq
 
-from fastzk.client._threads import threads_left
+from fastzk.client._resources import descriptors_left, threads_left
 
 # Two that start at the same time must not count the same descriptors and threads.
 _STARTING = threading.Lock()
@@ -24,7 +23,10 @@ def running_context(descriptors: int, threads: int) -> "zmq.Context[zmq.Socket[b
         if (left := threads_left(threads)) < threads:
             limits = "TasksMax of systemd, a container's limit of pids, ulimit -u and -v"
             raise OSError(errno.EAGAIN, f"a client needs {threads} threads, and {left} can be started ({limits})")
-        _check_descriptors(descriptors)
+        if (left := descriptors_left(descriptors)) < descriptors:
+            limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+            reason = f"a client needs {descriptors} file descriptors, and {left} are left of {limit} (ulimit -n)"
+            raise OSError(errno.EMFILE, reason)
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         context.socket(zmq.PAIR).close()
     return context
@@ -38,16 +40,3 @@ def _check_scheduling() -> None:
         if isinstance(error, PermissionError):
             advice = "in a unit of systemd, add the line SystemCallFilter=sched_setscheduler"
             raise OSError(error.errno, f"a client needs the system call sched_setscheduler, which is forbidden: {advice}") from None
-
-
-def _check_descriptors(needed: int) -> None:
-    found: list[select.epoll] = []  # each closes itself when it goes, also one that a Ctrl-C keeps out of here
-    try:
-        while len(found) < needed:
-            found.append(select.epoll())
-    except OSError as error:
-        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-        reason = f"a client needs {needed} file descriptors, and {len(found)} are left of {limit} (ulimit -n)"
-        raise OSError(error.errno, reason) from None
-    finally:
-        found.clear()

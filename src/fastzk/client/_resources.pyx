@@ -1,8 +1,14 @@
-"""How many more threads this process gets.  No file tells it: control groups, its user's other processes and its memory all count.
+"""How many more threads and file descriptors this process gets, found by taking them: other processes and its memory count, too.
 
-Python's threads cannot try it: gevent makes greenlets of them, and a Ctrl-C would leave some behind."""
+It is compiled so that no Ctrl-C leaves any behind, and no library that patches Python's modules comes between."""
 
-from posix.unistd cimport getpid, usleep
+from libc.errno cimport EMFILE, ENFILE, errno
+from posix.unistd cimport close, getpid, usleep
+
+
+cdef extern from "<sys/eventfd.h>" nogil:
+    const int EFD_CLOEXEC
+    int eventfd(unsigned int count, int flags)
 
 
 cdef extern from "<pthread.h>" nogil:
@@ -19,6 +25,25 @@ cdef extern from "<sys/syscall.h>" nogil:
 cdef enum:
     LOOK_US = 20
     LOOKS_MAX = 10000           # a debugger may keep a thread that has ended
+
+
+def descriptors_left(int most) -> int:
+    """Opens up to so many at the same time, of the kind that libzmq takes, and closes them.  Raises OSError."""
+    cdef int fd, count = 0
+    cdef list opened = []
+    try:
+        while count < most:
+            fd = eventfd(0, EFD_CLOEXEC)
+            if fd < 0:
+                if errno in (EMFILE, ENFILE):
+                    break
+                raise OSError(errno, "a client needs the system call eventfd2, which is refused")
+            opened.append(fd)
+            count += 1
+        return count
+    finally:
+        for fd in opened:
+            close(fd)
 
 
 def threads_left(int most) -> int:
