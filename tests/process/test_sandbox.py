@@ -47,6 +47,20 @@ for left in (0, 1, 2, 3, *[4] * 30):
     except OSError as error:
         print(error.strerror.partition(" (")[0])
 """
+WITHOUT_ONE_THREAD = """
+import os, sys, threading
+from fastzk import Client
+from fastzk.testing.ensemble import wait_for
+def start(thread, start=threading.Thread.start):
+    threading.stack_size(2**60 if thread.name == sys.argv[2] else 0)
+    start(thread)
+threading.Thread.start = start
+try:
+    Client(sys.argv[1]).start()
+except RuntimeError as error:
+    print(error)
+    wait_for(lambda: len(os.listdir("/proc/self/task")) == 1, 10, "threads to end")
+"""
 
 
 @pytest.fixture(scope="module")
@@ -70,10 +84,24 @@ def test_a_client_without_netlink_outlives_its_node(node: Ensemble, lines: str) 
     assert program.returncode == 0
 
 
-def test_a_client_names_the_call_that_libzmq_needs(node: Ensemble) -> None:
-    done = run(*confined("SystemCallFilter=~@resources", FAILING), sys.executable, "-c", OUTLIVING, node.native_hosts)
+@pytest.mark.parametrize(
+    ("line", "scheme", "said"),
+    [
+        ("SystemCallFilter=~@resources", "", "a client needs the system call sched_setscheduler"),
+        ("SystemCallFilter=~eventfd2", "", "a client needs the system call eventfd2"),
+        ("RestrictAddressFamilies=AF_INET AF_INET6", "tls://", "a client with TLS needs sockets of AF_UNIX"),
+    ],
+)
+def test_a_client_names_what_a_filter_keeps_from_it(node: Ensemble, line: str, scheme: str, said: str) -> None:
+    done = run(*confined(line, FAILING), sys.executable, "-c", OUTLIVING, scheme + node.native_hosts)
     assert done.returncode == 1
-    assert "PermissionError: [Errno 1] a client needs the system call sched_setscheduler" in done.stderr
+    assert said in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("name", ["fastzk-tls", "fastzk-callbacks", "fastzk-io"])
+def test_a_client_whose_thread_was_taken_meanwhile_leaves_none_behind(node: Ensemble, name: str) -> None:
+    done = run(sys.executable, "-c", WITHOUT_ONE_THREAD, f"tls://{node.native_hosts}", name)
+    assert (done.returncode, done.stdout) == (0, "can't start new thread\n"), done.stderr
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="it becomes another user")
@@ -113,6 +141,35 @@ def test_a_node_tells_of_its_processes_where_proc_has_nothing_else(disk: Path) -
     assert began - 2 <= served_under(prefix, disk)["process_start_time_seconds"] <= time.time()
 
 
+def ended_under(prefix: list[str], directory: Path) -> tuple[int, str]:
+    """Status and log of a node that cannot start."""
+    (node,) = Ensemble(1, directory).nodes
+    node.prefix = prefix
+    node.start()
+    try:
+        status = node.wait_end()
+    finally:
+        node.kill9()
+    assert "Traceback" not in node.log_tail()
+    return status, node.log_tail()
+
+
+@pytest.mark.parametrize(
+    ("prefix", "said"),
+    [
+        (["prlimit", f"--as={4 << 30}"], "ulimit -v"),
+        (["prlimit", "--nofile=12"], "ulimit -n"),
+        (["prlimit", "--nofile=24"], "ulimit -n"),
+        (confined("SystemCallFilter=~clone", "SystemCallErrorNumber=EAGAIN"), "ulimit -u"),
+        (["prlimit", f"--stack={1 << 50}"], "ulimit -u"),  # no thread gets so much
+    ],
+)
+def test_a_node_that_a_limit_ends_names_it(tmp_path: Path, prefix: list[str], said: str) -> None:
+    status, log = ended_under(prefix, tmp_path)
+    assert status == 1
+    assert said in log
+
+
 @pytest.mark.parametrize(
     ("lines", "said"),
     [
@@ -122,16 +179,9 @@ def test_a_node_tells_of_its_processes_where_proc_has_nothing_else(disk: Path) -
         (["RestrictAddressFamilies=AF_INET AF_INET6"], "Address family not supported"),
     ],
 )
-def test_a_node_that_a_filter_ends_says_what_it_needs(disk: Path, lines: list[str], said: str) -> None:
-    (node,) = Ensemble(1, disk).nodes
-    node.prefix = confined(*lines)
-    node.start()
-    try:
-        assert node.wait_end() == 2, "another start would meet it again"
-    finally:
-        node.kill9()
-    log = node.log_tail()
+def test_a_node_that_a_filter_ends_says_what_it_needs(tmp_path: Path, lines: list[str], said: str) -> None:
+    status, log = ended_under(confined(*lines), tmp_path)
+    assert status == 2, "another start would meet it again"
     assert said in log
-    assert "Traceback" not in log
     needs = [line for line in UNIT.splitlines() if line.startswith(("SystemCallFilter=", "RestrictAddressFamilies="))]
     assert [line in log for line in needs] == [True, True]

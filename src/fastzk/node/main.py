@@ -44,9 +44,10 @@ from fastzk.config import (
     parse_super_users,
     parse_words,
 )
-from fastzk.node.process import forbidden, log
+from fastzk.node.process import log
 from fastzk.node.process.cores import quota
 from fastzk.node.process.restart import VARIABLE
+from fastzk.node.process.restrictions import say_restriction
 from fastzk.node.process.settings import settings_of, write_settings
 from fastzk.node.process.supervisor import Supervisor, check_tls_files
 from fastzk.node.process.zoo_result import Fate, ZooCfg
@@ -502,10 +503,9 @@ def main() -> int:
         log.say_end(error)
         return 2
     except OSError as error:
-        if not forbidden.is_forbidden(error):
-            raise
-        log.say_end(forbidden.what_is_forbidden(error))
-        return 2
+        if status := say_restriction(error):
+            return status
+        raise
 
 
 if __name__ == "__main__":

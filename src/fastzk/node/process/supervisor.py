@@ -33,10 +33,11 @@ from fastzk.node.engine.divergence import Diverged
 from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
 from fastzk.node.engine.setup import EngineSetup
-from fastzk.node.process import child, forbidden, log
+from fastzk.node.process import child, log
 from fastzk.node.process.cores import LOOK_S, Cores
 from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import RESTARTS_MAX, RESTARTS_WITHIN_S, STATUS_FULL, STATUS_RESTART, Restarts, StartAnew
+from fastzk.node.process.restrictions import FILTER_ADVICE, say_restriction
 from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
@@ -287,10 +288,8 @@ class Supervisor:
             status = STATUS_RESTART
         except LogFailed as error:
             status = _say_what_failed(str(error), 0 if error.is_overdrawn else error.code)
-        except OSError as error:
-            status = _say_what_was_refused(error)
-        except BaseException:
-            log.say_fault()
+        except BaseException as error:
+            status = say_restriction(error) or _say_error(error)
         finally:
             os._exit(status)
 
@@ -566,12 +565,9 @@ def _has_sockets(directory_fd: int) -> bool:
     return True
 
 
-def _say_what_was_refused(error: OSError) -> int:
-    """Of the error that is being handled; gives the status that its process ends with."""
-    if forbidden.is_forbidden(error):
-        log.say_end(forbidden.what_is_forbidden(error))
-        return 2
-    if error.filename is None:
+def _say_error(error: BaseException) -> int:
+    """Of the one that is being handled; gives the status that its process ends with."""
+    if not isinstance(error, OSError) or error.filename is None:
         log.say_fault()
         return 1
     if isinstance(error, PermissionError):
@@ -589,7 +585,7 @@ def _say_what_failed(text: str, code: int) -> int:
 
 def _describe(status: int) -> str:
     if status == -signal.SIGSYS:
-        return f"was ended by SIGSYS: {forbidden.ADVICE}"
+        return f"was ended by SIGSYS: {FILTER_ADVICE}"
     if status < 0:
         return f"was ended by {signal.Signals(-status).name}"
     return f"ended with status {status}"
