@@ -63,6 +63,12 @@ def test_a_number_may_stay_with_the_old_directory() -> None:
     Simulation(43000222, events=20_000, change=only("twin", 43000222)).run()
 
 
+def test_a_new_directory_that_has_ended_for_that_is_emptied_and_let_in() -> None:
+    world = Simulation(42148442, events=20_000)
+    world.run()
+    assert world.counts["ends: IdentityError"] == 1
+
+
 def test_a_leader_that_has_started_anew_hears_the_directory_that_its_log_names() -> None:
     """The last words of the former one come after its farewell."""
     Simulation(42097012, events=20_000).run()

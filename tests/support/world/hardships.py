@@ -340,10 +340,11 @@ class Hardships:
                     world.block(other, one, time_us)
 
     def _is_passed_over(self, twin: ToughHost) -> bool:
-        """It was let in, and then a leader that heard only the old one has named that: it would end, and say so."""
+        """It was let in, and then a leader that heard only the old one has named that: it ends and says so, or has done that."""
         peers = [host.core.peer for host in self._world.hosts.values() if host.core is not None]
         newest = max(peers, key=lambda peer: peer.applied_index, default=None)
-        if newest is None or twin.core is None or not twin.core.rejoining.is_sound:
+        was_let_in = twin.ended == "replaced" or (twin.core is not None and twin.core.rejoining.is_sound)
+        if newest is None or not was_let_in:
             return False
         return newest.membership.directory(twin.node_id) not in (0, twin.uid)
 
@@ -356,9 +357,11 @@ class Hardships:
             old.crash("for good, since its number is another's")
             world.trace.line(f"{node_id} is the new directory alone")
             if self._are_both_empty or self._is_passed_over(twin):
-                twin.ended = None
+                has_ended, twin.ended = twin.ended is not None, None
                 twin.crash("and begins with nothing, since the number may be the other one's")
                 twin.wipe()
+                if has_ended:
+                    world.heap.after(0, twin.start)
         world.twins.clear()
         world.routes.clear()
         world.deaf_to.clear()
