@@ -14,6 +14,7 @@ from hypothesis import Phase, settings
 
 from fastzk.testing.ensemble import Ensemble, file_system_of
 from support import maven
+from support.faults import build_shim
 from support.thorough import THOROUGH
 
 BUILD = Path(__file__).parents[1] / "build"
@@ -162,3 +163,9 @@ def shared_ensemble(disk: Path) -> Iterator[Ensemble]:
     """Three nodes, serving, for all tests of a module; to be left as they were found."""
     with Ensemble(3, disk) as nodes:
         yield nodes
+
+
+@pytest.fixture(scope="session")
+def shim(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """For support.faults.Faults."""
+    return build_shim(tmp_path_factory.mktemp("shim"))

@@ -1,12 +1,13 @@
 """Goal: writes go on while a node catches up, whatever the leader's disk does with the snapshot or the log that it needs.
 
-Method: real nodes, of which one is far behind.  A lease on a file of the leader's makes its open(2) wait as a disk does
-that hangs; a directory in its place makes it fail."""
+Method: real nodes, of which one is far behind.  A lease on the leader's snapshot makes its open(2) wait as a disk does that
+hangs; a directory in its place makes it fail.  Its log is open already, so there a shim (faults.c) makes the reads wait."""
 
 import fcntl
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from fastzk import Client
 from fastzk.limits import SNAPSHOTS_KEPT
 from fastzk.raft.settings import Limits
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from support.faults import HANG, Faults
 
 pytestmark = pytest.mark.process
 
@@ -43,14 +45,29 @@ def scene(tmp_path: Path) -> Iterator[tuple[Ensemble, Client, Node]]:
             yield nodes, client, behind
 
 
-def write_while_it_hangs(nodes: Ensemble, client: Client, behind: Node, needed: Path) -> None:
-    """The same leader goes on; and the node gets level when the file is to be had."""
-    leader, epoch = nodes.leader(), client.set("/large", b"").mzxid >> 32
-    with needed.open("r+b") as file:
+@contextmanager
+def hanging_open(path: Path) -> Iterator[Callable[[], bool]]:
+    with path.open("r+b") as file:
         fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process
         fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+        yield lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+
+
+@contextmanager
+def hanging_reads(faults: Faults, path: Path) -> Iterator[Callable[[], bool]]:
+    faults.begin("read", path.name, HANG)
+    try:
+        yield faults.is_hanging
+    finally:
+        faults.end()
+
+
+def write_while_it_hangs(nodes: Ensemble, client: Client, behind: Node, hanging: AbstractContextManager) -> None:
+    """The same leader goes on; and the node gets level when the file is to be had."""
+    leader, epoch = nodes.leader(), client.set("/large", b"").mzxid >> 32
+    with hanging as is_waited_for:
         behind.start()
-        wait_for(lambda: fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK, SECONDS, "the leader to open it")
+        wait_for(is_waited_for, SECONDS, "the leader to ask for it")
         for number in range(100):
             assert client.set("/large", b"%d" % number).mzxid >> 32 == epoch
     nodes.wait_all_serving()
@@ -59,20 +76,21 @@ def write_while_it_hangs(nodes: Ensemble, client: Client, behind: Node, needed: 
 
 
 def test_writes_go_on_while_the_snapshot_for_a_follower_does_not_come_from_the_disk(scene: tuple[Ensemble, Client, Node]) -> None:
-    write_while_it_hangs(*scene, snapshots(scene[0].leader())[-1])
+    write_while_it_hangs(*scene, hanging_open(snapshots(scene[0].leader())[-1]))
 
 
-def test_writes_go_on_while_the_log_for_a_follower_does_not_come_from_the_disk(tmp_path: Path) -> None:
-    with Ensemble(3, tmp_path, ["--balance", "off"]) as nodes:
+def test_writes_go_on_while_the_log_for_a_follower_does_not_come_from_the_disk(tmp_path: Path, shim: Path) -> None:
+    nodes = Ensemble(3, tmp_path, ["--balance", "off"])
+    faults = {node.number: Faults(node, shim) for node in nodes.nodes}
+    with nodes:
         leader, behind = nodes.leader(), nodes.followers()[0]
         behind.stop()
         with Client(leader.native_host) as client:
             client.create("/large")
             for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than it keeps in memory, or in a file
                 client.set("/large", VALUE)
-            leader_log = sorted((leader.data_dir / "log").glob("log.*"))
-            shutil.copy(leader_log[0], tmp_path / "copy").replace(leader_log[0])  # no lease is given on what the leader keeps open
-            write_while_it_hangs(nodes, client, behind, leader_log[0])
+            oldest = min(leader.data_dir.glob("log/log.*"))
+            write_while_it_hangs(nodes, client, behind, hanging_reads(faults[leader.number], oldest))
 
 
 def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, Client, Node]) -> None:

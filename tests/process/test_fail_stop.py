@@ -26,6 +26,7 @@ from fastzk.storage.segments import scan
 from fastzk.testing.ensemble import Ensemble, Node, file_system_of, free_ports, monitored, wait_for
 from support.blocks import LOAD_ENTRIES
 from support.command import fastzk
+from support.faults import Faults
 from support.stored import make_directory
 
 pytestmark = pytest.mark.process
@@ -34,35 +35,6 @@ END_S_MAX = 1.0  # from the write that meets the failure to the node's end
 EIO, EINVAL, ENOSPC, ENOSYS, SHORT = 5, 22, 28, 38, 0
 
 LOG_FAULTS = [("fdatasync", EIO, "sync failed: EIO"), ("write", EIO, "write failed: EIO")]
-
-
-@pytest.fixture(scope="module")
-def shim(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """faults.c, compiled."""
-    compiler = shutil.which("gcc") or shutil.which("cc")
-    if compiler is None:
-        pytest.skip("no C compiler: install gcc, and disks can be made to fail")
-    made = tmp_path_factory.mktemp("shim") / "faults.so"
-    source = Path(__file__).with_name("faults.c")
-    subprocess.run([compiler, "-O1", "-Wall", "-shared", "-fPIC", "-o", str(made), str(source), "-ldl"], check=True)
-    return made
-
-
-class Faults:
-    """The disk of one node."""
-
-    def __init__(self, node: Node, shim: Path) -> None:
-        self.path = node.home.parent / f"fault-{node.number}"
-        node.command = ["env", f"LD_PRELOAD={shim}", f"FASTZK_FAULT={self.path}", *node.command]
-
-    def begin(self, call: str, part: str, code: int, skip: int = 0) -> None:
-        """From now on, after `skip` more, such calls fail."""
-        new = self.path.with_suffix(".new")
-        new.write_text(f"{call} {part} {code} {skip}\n")
-        new.rename(self.path)
-
-    def end(self) -> None:
-        self.path.unlink()
 
 
 @pytest.fixture

@@ -1,10 +1,10 @@
-/* Makes calls that store something fail: the world's failure, as the kernel reports it.
+/* Makes calls to the disk fail: the world's failure, as the kernel reports it.
 
    LD_PRELOAD this with FASTZK_FAULT naming a file.  While that file exists it says, in one line,
        <call> <part of the path> <errno> <skip>        fdatasync /log/ 5 0
-   what is to fail: write, direct (a write with O_DIRECT), sync_file_range, fdatasync, fsync, ftruncate or rename of a file whose
-   path contains the part; errno 0 makes a write short; the first `skip` such calls of each process still succeed.  After it
-   failed once, it fails for good. */
+   what is to fail: write, direct (a write with O_DIRECT), sync_file_range, fdatasync, fsync, ftruncate, rename, read or stat of
+   a file whose path contains the part; errno 0 makes a write short; the first `skip` such calls of each process still succeed.
+   After it failed once, it fails for good.  With errno -2 a call adds the line "hangs", waits for the file to go, and succeeds. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -12,11 +12,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 static __thread int is_inside;
 static long seen;
+
+enum { HANG = -2 };
+
+static void hang(const char *while_there)
+{
+    FILE *told = fopen(while_there, "r+e");
+    if (told == NULL)
+        return;
+    fseek(told, 0, SEEK_END);
+    fputs("hangs\n", told);
+    fclose(told);
+    while (access(while_there, F_OK) == 0)
+        usleep(1000);
+}
 
 /* -1: let it pass; else the errno, 0 for a short write. */
 static int judge_path(const char *call, const char *path)
@@ -38,7 +53,12 @@ static int judge_path(const char *call, const char *path)
         return -1;
     if (strcmp(call, wanted) != 0 || strstr(path, part) == NULL)
         return -1;
-    return __atomic_add_fetch(&seen, 1, __ATOMIC_SEQ_CST) > skip ? code : -1;
+    if (__atomic_add_fetch(&seen, 1, __ATOMIC_SEQ_CST) <= skip)
+        return -1;
+    if (code != HANG)
+        return code;
+    hang(from);
+    return -1;
 }
 
 static int judge(const char *call, int fd)
@@ -55,32 +75,29 @@ static int judge(const char *call, int fd)
 
 #define NEXT(type, name) ((type)dlsym(RTLD_NEXT, name))
 
-#define WITH_FD(name, arguments, values)                                        \
-    int name arguments                                                          \
+#define JUDGED(type, name, arguments, values, judgement)                        \
+    type name arguments                                                         \
     {                                                                           \
-        int code = judge(#name, fd);                                            \
+        int code = judgement;                                                   \
         if (code > 0) {                                                         \
             errno = code;                                                       \
             return -1;                                                          \
         }                                                                       \
-        return NEXT(int (*) arguments, #name) values;                           \
+        return NEXT(type (*) arguments, #name) values;                          \
     }
+#define WITH_FD(name, arguments, values) JUDGED(int, name, arguments, values, judge(#name, fd))
 
 WITH_FD(fdatasync, (int fd), (fd))
 WITH_FD(sync_file_range, (int fd, off64_t offset, off64_t size, unsigned flags), (fd, offset, size, flags))
 WITH_FD(fsync, (int fd), (fd))
 WITH_FD(ftruncate, (int fd, off_t size), (fd, size))
 WITH_FD(ftruncate64, (int fd, off64_t size), (fd, size))
-
-int rename(const char *old, const char *new)
-{
-    int code = judge_path("rename", new);
-    if (code > 0) {
-        errno = code;
-        return -1;
-    }
-    return NEXT(int (*)(const char *, const char *), "rename")(old, new);
-}
+JUDGED(int, rename, (const char *old, const char *new), (old, new), judge_path("rename", new))
+JUDGED(int, stat64, (const char *path, struct stat64 *into), (path, into), judge_path("stat", path))
+JUDGED(int, lstat64, (const char *path, struct stat64 *into), (path, into), judge_path("stat", path))
+JUDGED(ssize_t, pread64, (int fd, void *into, size_t size, off64_t at), (fd, into, size, at), judge("read", fd))
+JUDGED(ssize_t, preadv64v2, (int fd, const struct iovec *into, int count, off64_t at, int flags), (fd, into, count, at, flags),
+       judge("read", fd))
 
 static ssize_t write_at(int fd, const void *data, size_t size, off64_t offset)
 {
