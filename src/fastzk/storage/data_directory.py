@@ -101,7 +101,7 @@ class DataDirectory:
         except OSError as e:
             raise IdentityError(f"{path}: {_explain(e)}") from e
         try:
-            is_new = not os.path.exists(f"{path}/{IDENTITY_NAME}")
+            is_new = not _has_identity(path)
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
             return cls(path, node_id, identity, held, is_new=is_new)
         except OSError as e:
@@ -353,18 +353,15 @@ def touch(path: str, outside: Sequence[Path] = ()) -> None:
 
 
 def _has_identity(path: str) -> bool:
-    """Raises IdentityError when that cannot be told: who hears that it is missing may give up good data."""
+    """Raises IdentityError when that cannot be told."""
     try:
-        os.lstat(f"{path}/{IDENTITY_NAME}")
-    except (FileNotFoundError, NotADirectoryError):
-        return False
+        return RealDisk().exists(f"{path}/{IDENTITY_NAME}")
     except PermissionError as error:
         closed = next((str(each) for each in (Path(path), *Path(path).absolute().parents) if os.path.lexists(each)), path)
         advice = whose_file(closed) or f": see `chmod u+x {shlex.quote(closed)}`"
         raise IdentityError(f"{path}: cannot be entered for lack of permission{advice}") from error
     except OSError as error:
         raise IdentityError(f"{path}: {_explain(error)}") from error
-    return True
 
 
 def check_still_there(path: str) -> None:
@@ -386,6 +383,7 @@ def _told(voters: str) -> str:
     return f"nodes {voters}" if "," in voters else f"node {voters} alone"
 
 
+_FULL_USE = os.R_OK | os.W_OK | os.X_OK
 _STRANGE = "{}: is neither empty nor a data directory of fastzk: it holds {!r}"
 _CUT_SHORT = "{}: `restore`, `recover` or an import was cut short here; do it again, and it goes on"
 
@@ -421,6 +419,14 @@ def whose_file(path: object) -> str:
         told = f": {each} belongs to {user_name(owner)}, and this runs as user {user_name(user)}; see `chown -R`"
         return told if owner != user else ""
     return ""
+
+
+def why_denied(error: OSError) -> str:
+    """For the end of a message: the owner or the directory's mode that is in the way, if that is what the error comes of."""
+    if not isinstance(error, PermissionError) or not isinstance(path := error.filename, str):
+        return ""
+    closed = [each for each in (path, os.path.dirname(path)) if os.path.isdir(each) and not os.access(each, _FULL_USE)]
+    return whose_file(path) or (f": see `chmod u+rwx {shlex.quote(closed[0])}`" if closed else "")
 
 
 def user_name(uid: int) -> str:

@@ -103,9 +103,13 @@ class Disk(Protocol):
         sync has left in memory is forgotten.  Nobody may have it open for writing."""
         ...
 
-    def exists(self, path: str) -> bool: ...
+    def exists(self, path: str) -> bool:
+        """Raises OSError when that cannot be told: who hears that a file is missing may give up good data."""
+        ...
 
-    def status(self, path: str) -> Status: ...
+    def status(self, path: str) -> Status:
+        """All zeros for what is not there.  Raises OSError as exists() does."""
+        ...
 
     def room(self, directory: str) -> tuple[int, int]:
         """Bytes that are free for what is in a directory, and the size of its file system."""
@@ -303,12 +307,16 @@ class RealDisk:
         self.sync_dir(directory)
 
     def exists(self, path: str) -> bool:
-        return os.path.lexists(path)
+        try:
+            os.lstat(path)
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+        return True
 
     def status(self, path: str) -> Status:
         try:
             found = os.stat(path)
-        except OSError:  # as exists() has it
+        except (FileNotFoundError, NotADirectoryError):
             return Status()
         return Status((found.st_dev, found.st_ino), found.st_size, found.st_blocks * BLOCK_BYTES)
 

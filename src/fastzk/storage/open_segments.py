@@ -56,7 +56,7 @@ class OpenSegments:
         return found.inode == self._inodes[segment] and not (may_have_hole and self._is_emptied(segment))
 
     def has(self, segment: int) -> bool:
-        """Whether get() would find it."""
+        """Whether get() would find it.  Raises OSError."""
         return not self._is_emptied(segment) if segment in self._files else self.is_in_place(segment)
 
     def get(self, segment: int) -> SegmentFile:

@@ -8,6 +8,7 @@ The tree is in memory and the segments are open, so nothing is lost yet; but the
     the last segment                             the log goes on in a new one
     the newest snapshot, or log behind it        another snapshot is taken
 
+Rule: a file that cannot be looked up is not gone.  Nothing is done until it can.
 Rule: none of it needs another node, which may have lost the same.
 Rule: no snapshot is asked for while the last segment is gone.  A start would take it for the end of all that was promised, where a
 gap before a new segment shows the loss."""
@@ -20,7 +21,7 @@ from itertools import pairwise
 
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.snapshots import Snapshots
-from fastzk.storage.data_directory import IDENTITY_NAME, check_not_replaced
+from fastzk.storage.data_directory import IDENTITY_NAME, check_not_replaced, why_denied
 from fastzk.storage.log import LogWriter
 
 LOOK_MS = 1000  # from one look that finds all to the next
@@ -39,18 +40,29 @@ class MissingFiles:
         self._snapshots = snapshots
         self._files = files
         self.due_ms = 0  # of the next look
-        self._is_at_risk = self._is_making = False
+        self._is_at_risk = self._is_making = self._has_lookup_failed = False
 
     def look(self, now_ms: int, applied_index: int) -> bool:
         """Takes the next step; the log may begin later then.  False: all is there, or nothing can be done now.
 
         Raises OSError, or IdentityError."""
-        check_not_replaced(self._disk, self._data_dir, self._inode)
         writer, log, store, newest = self._writer, self._writer.log, self._snapshots.store, self._snapshots.newest_index
-        if self._makes([log.directory, store.directory]):
-            return True
         segments = log.unread + log.segments
-        gone = [segment for segment in segments if not log.files.is_in_place(segment)]
+        try:
+            check_not_replaced(self._disk, self._data_dir, self._inode)
+            if self._makes([log.directory, store.directory]):
+                return True
+            gone = [segment for segment in segments if not log.files.is_in_place(segment)]
+            has_snapshot = not newest or self._disk.status(store.path(newest)).size > 0
+        except OSError as error:
+            if not self._has_lookup_failed:
+                text = "%s cannot be looked up (%s), so a start may fail now%s"
+                logger.warning(text, error.filename, error.strerror, why_denied(error))
+            self._has_lookup_failed, self.due_ms = True, now_ms + LOOK_MS
+            return False
+        if self._has_lookup_failed:
+            self._has_lookup_failed = False
+            logger.warning("log and snapshots can be looked up again")
         if gone and (writer.lacks_room or self._snapshots.has_failed):
             self._make_room(gone, applied_index)
         if gone or self._is_at_risk or not segments:
@@ -59,7 +71,6 @@ class MissingFiles:
                 return not writer.lacks_room
         # First index of the log that is whole; 0: there is no such segment.
         whole_from = min((segment for segment in segments if segment > gone[-1]), default=0) if gone else 1
-        has_snapshot = not newest or self._disk.status(store.path(newest)).size > 0
         if gone and has_snapshot:
             writer.remove_before(min(whole_from or segments[-1], newest + 1))
         if not whole_from:

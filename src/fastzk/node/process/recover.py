@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from fastzk._core.apply.machine import RULES
 from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.checked import TextDamaged
-from fastzk.storage.data_directory import IdentityError, claimed, whose_file
+from fastzk.storage.data_directory import IdentityError, claimed, why_denied
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.new_history import begin_history, finish, write_directory
 from fastzk.storage.segments import LogDamaged
@@ -40,8 +40,7 @@ def main(arguments: Sequence[str]) -> int:
         with claimed(path):
             return _recover(path, config.node_id, is_sure=YES in arguments)
     except OSError as error:
-        owner = whose_file(error.filename) if isinstance(error, PermissionError) else ""
-        raise IdentityError(f"{error.filename or path}: {error.strerror}{owner}") from error
+        raise IdentityError(f"{error.filename or path}: {error.strerror}{why_denied(error)}") from error
 
 
 def _recover(path: str, node_id: int, *, is_sure: bool) -> int:

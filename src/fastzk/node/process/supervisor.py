@@ -42,7 +42,7 @@ from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, IdentityError, whose_file
+from fastzk.storage.data_directory import DataDirectory, IdentityError, why_denied
 from fastzk.storage.log import LogDamaged, LogFailed
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
@@ -571,7 +571,7 @@ def _say_error(error: BaseException) -> int:
         log.say_fault()
         return 1
     if isinstance(error, PermissionError):
-        log.say_end(f"{error.filename}: cannot be read or written by this user{whose_file(error.filename)}")
+        log.say_end(f"{error.filename}: cannot be read or written by this user{why_denied(error)}")
         return 2
     return _say_what_failed(f"{error.filename}: {error.strerror}", error.errno or 0)
 
