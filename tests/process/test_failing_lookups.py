@@ -3,7 +3,6 @@
 Method: a real node that stands alone; stat(2) fails by a shim (faults.c), as on a volume that is away for a while, or by a mode."""
 
 import errno
-import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,12 +11,11 @@ import pytest
 
 from fastzk import Client
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
-from support.faults import Faults
+from support.faults import ORDINARY, Faults
 
 pytestmark = pytest.mark.process
 
 SECONDS = 20
-ORDINARY = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
 
 
 @pytest.fixture

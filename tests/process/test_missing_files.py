@@ -2,7 +2,6 @@
 
 Method: a real node that stands alone, so that nobody can give anything back, and the commands of somebody who cleans up."""
 
-import os
 import shutil
 import subprocess
 import time
@@ -12,6 +11,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.testing.ensemble import Ensemble, wait_for
+from support.faults import ORDINARY
 
 pytestmark = pytest.mark.process
 
@@ -201,7 +201,7 @@ def test_a_directory_that_may_not_be_entered_is_not_said_to_be_gone(disk: Path, 
     ensemble = Ensemble(1, disk)
     (node,) = ensemble.nodes
     node.command[-1] = str(node.home / "above/data")
-    node.prefix = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    node.prefix = ORDINARY
     with ensemble:
         with Client(node.native_host) as client:
             client.create("/kept")

@@ -1,11 +1,14 @@
 """Makes the disk of a real node fail or hang, from a moment on that the test chooses (faults.c)."""
 
+import os
 import subprocess
 from pathlib import Path
 
 from fastzk.testing.ensemble import Node
 
 HANG = -2  # in the place of an errno
+# The words before a command that is to be held to the modes of files, though root runs it.
+ORDINARY = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
 
 
 def build_shim(directory: Path) -> Path:

@@ -3,12 +3,17 @@
 Method: directories as ZooKeeper and fastzk leave them, and the options that come of the file.  No node is started."""
 
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from fastzk.config import ConfigError
 from fastzk.node.main import parse_arguments
+from fastzk.node.process.zoo_cfg import load
+from fastzk.node.process.zoo_result import Fate
+from support.faults import ORDINARY
 from support.stored import make_directory
 
 
@@ -22,14 +27,51 @@ def test_data_that_zookeeper_has_left_is_not_passed_over(tmp_path: Path) -> None
         parse_arguments([str(file)])
     assert parse_arguments([str(file)], is_import=True).data_dir == tmp_path / "fastzk"
     parse_arguments([str(file), "--data-dir", str(tmp_path / "other")])
-    (tmp_path / "fastzk").mkdir()
+    make_directory(tmp_path / "fastzk")
     parse_arguments([str(file)])
 
 
-def test_what_zookeeper_has_written_since_is_not_passed_over_either(tmp_path: Path) -> None:
+def left_by_zookeeper(directory: Path, lines: str = "") -> str:
+    """Gives its zoo.cfg."""
+    (directory / "version-2").mkdir()
+    (directory / "version-2" / "snapshot.0").touch()
+    (directory / "myid").write_text("1\n")
+    (directory / "zoo.cfg").write_text(f"dataDir={directory}\nclientPort=2181\n{lines}")
+    return str(directory / "zoo.cfg")
+
+
+@pytest.mark.parametrize("made", ["fastzk", "fastzk/lost+found", "fastzk/log"])
+def test_a_directory_that_is_made_beforehand_is_no_data(tmp_path: Path, made: str) -> None:
+    (tmp_path / made).mkdir(parents=True)
+    with pytest.raises(ConfigError, match="version-2: holds ZooKeeper's data"):
+        parse_arguments([left_by_zookeeper(tmp_path)])
+
+
+def test_a_member_that_is_emptied_starts_and_is_told(tmp_path: Path) -> None:
+    file = left_by_zookeeper(tmp_path, "".join(f"server.{n}=127.0.0.1:288{n}:388{n}\n" for n in (1, 2, 3)))
+    with pytest.raises(ConfigError, match="version-2: holds ZooKeeper's data"):
+        parse_arguments([file])
+    (tmp_path / "fastzk").mkdir()
+    parse_arguments([file])
+    assert [each.fate for each in load(file).remarks if "unless the other members have" in each.text] == [Fate.MISSING]
+
+
+@pytest.mark.parametrize("mode", [0o000, 0o644])
+def test_what_this_user_may_not_read_may_be_data(tmp_path: Path, mode: int) -> None:
+    program = f"from fastzk.node.main import parse_arguments; parse_arguments([{left_by_zookeeper(tmp_path)!r}])"
+    command = [*ORDINARY, sys.executable, "-c", program]
+    (tmp_path / "version-2").chmod(mode)
+    said = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    assert "version-2: cannot be read (Permission denied) and may hold ZooKeeper's data" in said
+    make_directory(tmp_path / "fastzk")
+    subprocess.run(command, check=True)
+
+
+@pytest.mark.parametrize("logs", ["", "logs"])
+def test_what_zookeeper_has_written_since_is_not_passed_over_either(tmp_path: Path, logs: str) -> None:
     """After a move and the way back fastzk's tree is the older one."""
-    file, theirs, own = tmp_path / "zoo.cfg", tmp_path / "version-2" / "log.1", tmp_path / "fastzk" / "log" / "log.1"
-    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n")
+    file, theirs, own = tmp_path / "zoo.cfg", tmp_path / logs / "version-2" / "log.1", tmp_path / "fastzk" / "log" / "log.1"
+    file.write_text(f"dataDir={tmp_path}\nclientPort=2181\n" + (logs and f"dataLogDir={tmp_path / logs}\n"))
     for path, written_s in ((theirs, 1000), (own, 2000)):
         path.parent.mkdir(parents=True)
         path.touch()

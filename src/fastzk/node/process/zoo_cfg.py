@@ -1,10 +1,7 @@
 """ZooKeeper's zoo.cfg as options of fastzk-node: text in, options and remarks out.  What becomes of each key: zoo_keys.py.
 
 The grammar is that of java.util.Properties, which ZooKeeper reads its file with: `key=value`, `key: value` or `key value`; lines
-go on behind a backslash; the last one of a key counts.  Files are asked for through `read`; only load() opens them.
-
-Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where that has no data and
-dataDir has, ZooKeeper's or ours, the node does not start: clients would find an empty tree."""
+go on behind a backslash; the last one of a key counts.  Files are asked for through `read`; only load() opens them."""
 
 from __future__ import annotations
 
@@ -12,7 +9,6 @@ import io
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from itertools import chain
 from pathlib import Path, PurePath
 from typing import NamedTuple
@@ -21,12 +17,12 @@ from fastzk import defs
 from fastzk.addresses import Address, AddressError, parse_address
 from fastzk.config import DIGEST_ALGORITHMS, OPTIONS, ConfigError, check_node_id
 from fastzk.limits import FRAME_BYTES_MAX, REQUEST_BYTES_MAX
+from fastzk.node.process.zoo_data import left_by_fastzk, left_by_zookeeper
 from fastzk.node.process.zoo_flags import JAVA_ENV, Setting, flags_of
 from fastzk.node.process.zoo_keys import meant, row_of
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.node.process.zoo_variables import are_given, number_of, settings_of_variables
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, read_super_digest
-from fastzk.storage.data_directory import IDENTITY_NAME
 from fastzk.text_files import text_of
 
 # The bytes of a file; None when there is none.
@@ -75,40 +71,8 @@ def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: b
     Raises ConfigError."""
     found = read_zoo_cfg(path, _read, node_id, os.environ)
     if found.data_dir and not (data_dir or is_import):
-        found.remarks += _left_by_fastzk(Path(found.data_dir))
-        with suppress(PermissionError):  # who opens the directory says whose it is, and what to do
-            found.remarks += _left_by_zookeeper(Path(found.data_dir), path, Fate.MISSING if is_check else Fate.REFUSED)
+        found.remarks += left_by_fastzk(found) + left_by_zookeeper(found, path, Fate.MISSING if is_check else Fate.REFUSED)
     return found
-
-
-def _left_by_fastzk(data_dir: Path) -> Iterator[Remark]:
-    """By a node whose --data-dir was what is dataDir now."""
-    above = data_dir.parent
-    if os.path.isfile(above / IDENTITY_NAME) and not os.path.isfile(data_dir / IDENTITY_NAME):
-        text = f"{above}: is a data directory of fastzk itself, and by this file a new one would begin in {data_dir}"
-        yield Remark(Fate.REFUSED, f"{text}. Add --data-dir {above} to go on with it, or move all but myid there")
-
-
-def _left_by_zookeeper(data_dir: Path, path: str, if_new: Fate) -> Iterator[Remark]:
-    """Where ZooKeeper has written what fastzk has not, clients would miss it.  if_new: what becomes of a node without data."""
-    left = data_dir.parent / "version-2"
-    newest = _newest(left.glob("snapshot.*"), left.glob("log.*"))
-    takes_over = (
-        f"`fastzk import-zookeeper {left.parent} {path}` takes it over, once all of ZooKeeper's servers have ended (in an ensemble "
-        "each node imports a copy of the same server's files, of the one that --check shows ahead)"
-    )
-    if newest and not data_dir.exists():
-        text = f"{left}: holds ZooKeeper's data, and there is none of fastzk's yet: clients would find an empty tree"
-        yield Remark(if_new, f"{text}. {takes_over}; --data-dir DIR begins with an empty one")
-    elif 0 < _newest([data_dir / "vote"], data_dir.glob("log/*"), data_dir.glob("snapshots/*")) < newest:
-        text = f"{left}: ZooKeeper has written there after fastzk, whose tree in {data_dir} is older"
-        other = f"or move {left} away, to go on with fastzk's: clients that ZooKeeper has served must be restarted then"
-        yield Remark(Fate.REFUSED, f"{text}. Move {data_dir} away, and {takes_over}; {other}")
-
-
-def _newest(*paths: Iterable[Path]) -> float:
-    """When the newest of these files was written; 0 if there is none."""
-    return max((path.stat().st_mtime for path in chain(*paths) if path.exists()), default=0.0)
 
 
 def _read(path: str) -> bytes | None:
@@ -365,6 +329,7 @@ class _Reader:
             if re.match(r"[A-Za-z]:[\\/]", directory):
                 text = f"dataDir: {directory} is a path of Windows, so it lies below the current directory: set another"
                 self._remark(Fate.MISSING, self._settings["dataDir"].where, text)
+        self._found.has_other_members = len(servers) > 1
         may_stand_alone = self._is_true("standaloneEnabled", default=True)
         if len(servers) > 1 or (servers and not may_stand_alone):
             peers = (f"{number}={each.peer}{':observer' if each.is_observer else ''}" for number, each in servers.items())

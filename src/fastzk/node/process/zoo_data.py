@@ -1,0 +1,61 @@
+"""What the directories of a zoo.cfg hold already, as far as it speaks against a start.
+
+Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where that has no data and
+dataDir has, ZooKeeper's or ours, the node does not start: clients would find an empty tree.
+Rule: a member whose directory is there and empty is only told so.  That is how one is mended, years after the move."""
+
+import os
+from contextlib import suppress
+from pathlib import Path
+
+from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
+from fastzk.storage.data_directory import IDENTITY_NAME
+
+
+def left_by_fastzk(found: ZooCfg) -> list[Remark]:
+    """By a node whose --data-dir was what is dataDir now."""
+    own = Path(found.data_dir)
+    if os.path.isfile(own.parent / IDENTITY_NAME) and not os.path.isfile(own / IDENTITY_NAME):
+        text = f"{own.parent}: is a data directory of fastzk itself, and by this file a new one would begin in {own}"
+        return [Remark(Fate.REFUSED, f"{text}. Add --data-dir {own.parent} to go on with it, or move all but myid there")]
+    return []
+
+
+def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
+    """Where ZooKeeper has written what fastzk has not, clients would miss it.  if_new: what becomes of a node without data."""
+    own = Path(found.data_dir)
+    try:
+        ours = _times(own, "vote") + _times(own / "log", "") + _times(own / "snapshots", "")
+    except OSError:  # who opens the directory says why, and what to do
+        return []
+    takes_over = (
+        f"`fastzk import-zookeeper {own.parent} {path}` takes it over, once all of ZooKeeper's servers have ended (in an ensemble "
+        "each node imports a copy of the same server's files, of the one that --check shows ahead)"
+    )
+    for left in dict.fromkeys(Path(each, "version-2") for each in (own.parent, found.log_dir) if each):
+        try:
+            theirs = _times(left, "snapshot.", "log.")
+            holds = "holds" if theirs else ""
+        except OSError as error:
+            theirs, holds = [], f"cannot be read ({error.strerror}) and may hold"
+        if holds and not ours:
+            text = f"{left}: {holds} ZooKeeper's data, and there is none of fastzk's yet: clients would find an empty tree"
+            if found.has_other_members and os.path.exists(own):
+                return [Remark(Fate.MISSING, f"{text}, unless the other members have the data")]
+            return [Remark(if_new, f"{text}. {takes_over}; --data-dir DIR begins with an empty one")]
+        if theirs and 0 < max(ours) < max(theirs):
+            text = f"{left}: ZooKeeper has written there after fastzk, whose tree in {own} is older"
+            other = f"or move {left} away, to go on with fastzk's: clients that ZooKeeper has served must be restarted then"
+            return [Remark(Fate.REFUSED, f"{text}. Move {own} away, and {takes_over}; {other}")]
+    return []
+
+
+def _times(directory: Path, *beginnings: str) -> list[float]:
+    """When the files were written whose names begin so.  Raises OSError, where glob() would find nothing."""
+    times = []
+    with suppress(FileNotFoundError, NotADirectoryError):
+        for name in os.listdir(directory):
+            if name.startswith(beginnings):
+                with suppress(FileNotFoundError):  # it goes as we look
+                    times.append((directory / name).stat().st_mtime)
+    return times
