@@ -97,8 +97,8 @@ def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, 
     nodes, client, behind = scene
     leader, epoch = nodes.leader(), client.last_zxid >> 32
     newest = snapshots(leader)[-1]
-    newest.unlink()
-    newest.mkdir()
+    (leader.home / "link").symlink_to(leader.home)
+    (leader.home / "link").replace(newest)  # in one step: one that is gone would be taken anew
     behind.start()
     nodes.wait_all_serving()
     assert nodes.digest()
