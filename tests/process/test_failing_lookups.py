@@ -36,6 +36,11 @@ def scene(disk: Path, shim: Path) -> Iterator[tuple[Node, Faults]]:
             assert client.exists("/last")
 
 
+def recover(node: Node) -> subprocess.CompletedProcess:
+    command = [*node.command[: node.command.index("--id")], "recover", "--yes", "--data-dir", node.data_dir]
+    return subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+
+
 def test_a_start_ends_with_the_cause(scene: tuple[Node, Faults]) -> None:
     node, faults = scene
     assert node.stop() == 0
@@ -51,8 +56,7 @@ def test_recover_gives_up_no_log(scene: tuple[Node, Faults]) -> None:
     node, faults = scene
     assert node.stop() == 0
     faults.begin("stat", "/data/log", errno.EIO)
-    command = [*node.command[: node.command.index("--id")], "recover", "--yes", "--data-dir", node.data_dir]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+    done = recover(node)
     faults.end()
     assert (done.returncode, done.stderr) == (2, f"fastzk-node: {node.data_dir}/log: Input/output error\n"), done.stdout
 
@@ -84,3 +88,18 @@ def test_a_directory_that_may_not_be_entered_is_named(scene: tuple[Node, Faults]
     assert node.wait_end() == 2
     assert advice in node.log_tail()
     closed.chmod(0o700)
+
+
+def test_a_link_to_a_volume_that_is_not_mounted_is_named(scene: tuple[Node, Faults]) -> None:
+    node, _ = scene
+    assert node.stop() == 0
+    for link in (node.data_dir, node.data_dir / "log", node.data_dir / "snapshots"):
+        away = link.rename(node.home / "away")
+        link.symlink_to("volume")
+        said = f"{link}: is a link to volume, which is not there"
+        node.start()
+        assert node.wait_end() == 2
+        assert said in node.log_tail()
+        assert said in recover(node).stderr
+        link.unlink()
+        away.rename(link)

@@ -13,6 +13,7 @@ from fastzk.config import ConfigError
 from fastzk.node.main import parse_arguments
 from fastzk.node.process.zoo_cfg import load
 from fastzk.node.process.zoo_result import Fate
+from fastzk.zookeeper.files import find_files
 from support.faults import ORDINARY
 from support.stored import make_directory
 
@@ -47,13 +48,29 @@ def test_a_directory_that_is_made_beforehand_is_no_data(tmp_path: Path, made: st
         parse_arguments([left_by_zookeeper(tmp_path)])
 
 
-def test_a_member_that_is_emptied_starts_and_is_told(tmp_path: Path) -> None:
+def test_a_member_that_is_emptied_is_told_how_to_take_the_tree_from_the_others(tmp_path: Path) -> None:
     file = left_by_zookeeper(tmp_path, "".join(f"server.{n}=127.0.0.1:288{n}:388{n}\n" for n in (1, 2, 3)))
-    with pytest.raises(ConfigError, match="version-2: holds ZooKeeper's data"):
+    own = tmp_path / "fastzk"
+    own.mkdir()
+    with pytest.raises(ConfigError, match=f"has moved already, start it once with --data-dir {own}$"):
         parse_arguments([file])
-    (tmp_path / "fastzk").mkdir()
-    parse_arguments([file])
-    assert [each.fate for each in load(file).remarks if "unless the other members have" in each.text] == [Fate.MISSING]
+    assert parse_arguments([file, "--data-dir", str(own)]).data_dir == own
+
+
+@pytest.mark.parametrize("name", ["version-2", "logs", "logs/version-2", "fastzk"])
+def test_a_volume_that_is_not_mounted_may_hold_data(tmp_path: Path, name: str) -> None:
+    file, link = tmp_path / "zoo.cfg", tmp_path / name
+    file.write_text(f"dataDir={tmp_path}\ndataLogDir={tmp_path}/logs\nclientPort=2181\n")
+    link.parent.mkdir(exist_ok=True)
+    link.symlink_to("volume")
+    said = f"{link}: is a link to volume, which is not there"
+    with pytest.raises(ConfigError, match=said):
+        parse_arguments([str(file)])
+    if name != "fastzk":
+        with pytest.raises(FileNotFoundError, match=said):
+            find_files(str(tmp_path), f"{tmp_path}/logs")
+        make_directory(tmp_path / "fastzk")
+        assert [each.fate for each in load(str(file)).remarks if "may hold newer data" in each.text] == [Fate.MISSING]
 
 
 @pytest.mark.parametrize("mode", [0o000, 0o644])

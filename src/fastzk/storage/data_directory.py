@@ -30,6 +30,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fastzk._core.apply.machine import RULES
+from fastzk.storage.broken_links import broken_link
 from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, owner_of, read_file, replace_file
 from fastzk.storage.directory_lock import LOCK_NAME, lock
 from fastzk.storage.disk import Disk, RealDisk
@@ -95,6 +96,7 @@ class DataDirectory:
         voters: the ids of --peers, none for a node that stands alone; members: what DATA/members is to hold on first use.
 
         Whether what it holds can be read is for storage/recovery.py to say."""
+        _refuse_broken_links(path)
         _refuse_strangers(path)
         try:
             held = lock(path)
@@ -130,6 +132,7 @@ def claimed(path: str) -> Iterator[None]:
     """Keeps nodes out of a directory, which is made if need be.  What is made there is its owner's, though root does it.
 
     Raises IdentityError."""
+    _refuse_broken_links(path)
     there = set(os.listdir(path)) if os.path.isdir(path) else set()
     strange = there - {LOCK_NAME, "lost+found"}
     user, group = os.geteuid(), os.getegid()
@@ -386,6 +389,11 @@ def _told(voters: str) -> str:
 _FULL_USE = os.R_OK | os.W_OK | os.X_OK
 _STRANGE = "{}: is neither empty nor a data directory of fastzk: it holds {!r}"
 _CUT_SHORT = "{}: `restore`, `recover` or an import was cut short here; do it again, and it goes on"
+
+
+def _refuse_broken_links(path: str) -> None:
+    if broken := broken_link(f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
+        raise IdentityError(broken)
 
 
 def _refuse_strangers(path: str) -> None:

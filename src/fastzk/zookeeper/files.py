@@ -13,6 +13,8 @@ import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from fastzk.storage.broken_links import broken_link
+
 VERSION_NAME = "version-2"
 _KINDS = {"snapshot": re.compile(r"snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?"), "log": re.compile(r"log\.([0-9a-f]{1,16})")}
 _EPOCH_NAME = "currentEpoch"
@@ -83,6 +85,8 @@ def _is_written(link: Path) -> bool:
 
 
 def _version_dir(path: str) -> Path:
+    if broken := broken_link(Path(path, VERSION_NAME)):
+        raise FileNotFoundError(broken)
     return Path(path, VERSION_NAME) if Path(path, VERSION_NAME).is_dir() else Path(path)
 
 

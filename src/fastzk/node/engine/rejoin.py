@@ -115,7 +115,7 @@ class Rejoining:
         if formation.is_forgotten:
             raise IdentityError(
                 f"node {sender} begins with a backup, and this node with nothing: empty {os.path.dirname(self._file.path)}, "
-                "`fastzk restore` the same file here, too, and start again"
+                "`fastzk restore` the same file here, too, or `fastzk import-zookeeper` the same files, and start again"
             )
         if formation.state is SoundState.SOUND:
             logger.info("node %d is one of those that found the ensemble: %s", self._node_id, sorted(formation.seen))

@@ -329,7 +329,6 @@ class _Reader:
             if re.match(r"[A-Za-z]:[\\/]", directory):
                 text = f"dataDir: {directory} is a path of Windows, so it lies below the current directory: set another"
                 self._remark(Fate.MISSING, self._settings["dataDir"].where, text)
-        self._found.has_other_members = len(servers) > 1
         may_stand_alone = self._is_true("standaloneEnabled", default=True)
         if len(servers) > 1 or (servers and not may_stand_alone):
             peers = (f"{number}={each.peer}{':observer' if each.is_observer else ''}" for number, each in servers.items())

@@ -2,13 +2,14 @@
 
 Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where that has no data and
 dataDir has, ZooKeeper's or ours, the node does not start: clients would find an empty tree.
-Rule: a member whose directory is there and empty is only told so.  That is how one is mended, years after the move."""
+Rule: what cannot be read may be data.  Beside data of ours that is only told: it may have been locked away after the move."""
 
 import os
 from contextlib import suppress
 from pathlib import Path
 
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
+from fastzk.storage.broken_links import broken_link
 from fastzk.storage.data_directory import IDENTITY_NAME
 
 
@@ -24,6 +25,8 @@ def left_by_fastzk(found: ZooCfg) -> list[Remark]:
 def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
     """Where ZooKeeper has written what fastzk has not, clients would miss it.  if_new: what becomes of a node without data."""
     own = Path(found.data_dir)
+    if broken := broken_link(own, own / "log", own / "snapshots"):
+        return [Remark(Fate.REFUSED, broken)]
     try:
         ours = _times(own, "vote") + _times(own / "log", "") + _times(own / "snapshots", "")
     except OSError:  # who opens the directory says why, and what to do
@@ -32,22 +35,24 @@ def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
         f"`fastzk import-zookeeper {own.parent} {path}` takes it over, once all of ZooKeeper's servers have ended (in an ensemble "
         "each node imports a copy of the same server's files, of the one that --check shows ahead)"
     )
+    without = f"To begin empty, or to take the tree from an ensemble that has moved already, start it once with --data-dir {own}"
+    warnings = []
     for left in dict.fromkeys(Path(each, "version-2") for each in (own.parent, found.log_dir) if each):
         try:
-            theirs = _times(left, "snapshot.", "log.")
-            holds = "holds" if theirs else ""
+            theirs, unread = _times(left, "snapshot.", "log."), broken_link(left)
         except OSError as error:
-            theirs, holds = [], f"cannot be read ({error.strerror}) and may hold"
-        if holds and not ours:
-            text = f"{left}: {holds} ZooKeeper's data, and there is none of fastzk's yet: clients would find an empty tree"
-            if found.has_other_members and os.path.exists(own):
-                return [Remark(Fate.MISSING, f"{text}, unless the other members have the data")]
-            return [Remark(if_new, f"{text}. {takes_over}; --data-dir DIR begins with an empty one")]
+            theirs, unread = [], error.strerror or str(error)
+        holds = f"{left}: cannot be read ({unread}) and may hold" if unread else f"{left}: holds"
+        if (theirs or unread) and not ours:
+            text = f"{holds} ZooKeeper's data, and there is none of fastzk's yet: clients would find an empty tree"
+            return [Remark(if_new, f"{text}. Unless {own} only lacks its volume, {takes_over}. {without}")]
+        if unread:
+            warnings.append(Remark(Fate.MISSING, f"{holds} newer data than {own}; move it away if it does not"))
         if theirs and 0 < max(ours) < max(theirs):
             text = f"{left}: ZooKeeper has written there after fastzk, whose tree in {own} is older"
             other = f"or move {left} away, to go on with fastzk's: clients that ZooKeeper has served must be restarted then"
             return [Remark(Fate.REFUSED, f"{text}. Move {own} away, and {takes_over}; {other}")]
-    return []
+    return warnings
 
 
 def _times(directory: Path, *beginnings: str) -> list[float]:

@@ -36,7 +36,6 @@ class ZooCfg:
     data_dir: str = ""
     log_dir: str = ""  # ZooKeeper's dataLogDir, if it has one
     remarks: list[Remark] = field(default_factory=list)
-    has_other_members: bool = False
 
     def check(self) -> None:
         """Raises ConfigError with what the node must not start with."""
