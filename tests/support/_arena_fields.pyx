@@ -7,8 +7,9 @@ from fastzk._core.memory.arena cimport (
     Arena, arena_barrier, arena_see, arena_t, arena_write_begin, arena_write_end, owners_add, peek64, pin_let_go, pin_read, pin_t,
     poke64)
 from fastzk._core.memory.layout cimport (
-    ACL_SEGMENT, GRANULE, NULL_DATA, PAGE, RESULTS_MAX, acl_t, child_list_t, ref_t, results_t, session_t, znode_t)
+    ACL_SEGMENT, GRANULE, NULL_DATA, PAGE, RESULTS_MAX, acl_t, child_list_t, large_t, ref_t, results_t, session_t, znode_t)
 from fastzk._core.apply.late_entries cimport ENDED_MAX, STEPS_MAX, past_t
+from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX
 from fastzk._core.tree.namespace cimport acl_see, is_session_id, session_find, tree_find, tree_see
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memset
@@ -20,6 +21,18 @@ cdef bytes vector_of(arena_t *a, ref_t ref):
     if vector is NULL:
         raise AssertionError("a ref to no vector")
     return vector[:size]
+
+
+cdef bytes bytes_in(arena_t *a, ref_t ref, uint32_t begin, uint32_t size):
+    return (<const char *>arena_see(a, ref, begin + size))[begin:begin + size] if ref else b""
+
+
+cdef bytes data_of(arena_t *a, const znode_t *znode):
+    cdef const large_t *large
+    if znode.data_size <= ONE_BLOCK_MAX:
+        return bytes_in(a, znode.data, 0, znode.data_size)
+    large = <const large_t *>arena_see(a, znode.data, sizeof(large_t))
+    return b"".join([bytes_in(a, large.spans[i].block, large.spans[i].begin, large.spans[i].size) for i in range(large.count)])
 
 
 def znodes(Arena arena) -> list[tuple[object, ...]]:
@@ -36,9 +49,7 @@ def znodes(Arena arena) -> list[tuple[object, ...]]:
         path = znode.path[:znode.path_size]
         if znode.parent != parent or znode.sibling != place or tree_find(a, znode.path, znode.path_size) != ref:
             raise AssertionError(f"{path!r} is not where it should be")
-        data = None
-        if znode.data_size != NULL_DATA:
-            data = b"" if znode.data == 0 else (<const char *>arena_see(a, znode.data, znode.data_size))[:znode.data_size]
+        data = None if znode.data_size == NULL_DATA else data_of(a, znode)
         has_children = not is_session_id(znode.ephemeral_owner)
         children = []
         if has_children and znode.child_count:

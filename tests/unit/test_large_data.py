@@ -14,6 +14,7 @@ from fastzk._core.tree.namespace import digest
 from fastzk._core.tree.reads import answer
 from fastzk.defs import OpCode
 from fastzk.errors import ErrorCode
+from support._arena_fields import znodes
 from support.model import packed
 from support.serving import make_create, make_delete, make_set
 
@@ -56,6 +57,7 @@ def test_data_in_parts_is_as_data_that_came_whole(log: Log, seed: int) -> None:
     assert data_of(log, b"/a") == data
     assert in_pieces == digest(log.arena)
     assert heap(log) < empty + len(data) * 5 // 4 + 10_000, "what the allocator rounds up"
+    assert [each[-2] == data for each in znodes(log.arena) if each[0] == b"/a"] == [True], "as tests compare arenas"
     assert log.kept_bytes() == 0
     log.begin_with(log.load())
     assert data_of(log, b"/a") == data
