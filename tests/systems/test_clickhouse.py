@@ -27,7 +27,6 @@ pytestmark = [
     pytest.mark.process,
     pytest.mark.long,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not SERVER.exists(), reason=f"{SERVER} is not there: `apt-get install clickhouse-server` brings it"),
 ]
 CONFIG = """<yandex>
 <logger><level>information</level><console>1</console></logger>
@@ -125,6 +124,7 @@ def sum_of(first: int, count: int) -> int:
     return sum(range(first, first + count))
 
 
+@pytest.mark.skipif(not SERVER.exists(), reason=f"{SERVER} is not there: `apt-get install clickhouse-server` brings it")
 def test_clickhouse(replicas: list[Replica], servers: Servers, figures: Figures) -> None:
     one, two = replicas
     figures.begin()
