@@ -108,3 +108,12 @@ def test_nor_is_the_data_of_a_node_that_ran_there_by_options(tmp_path: Path, is_
     with pytest.raises(ConfigError, match=f"{own}: is a data directory of fastzk itself"):
         parse_arguments([str(file)])
     assert parse_arguments([str(file), "--data-dir", str(own)]).data_dir == own
+
+
+def test_a_name_that_no_directory_can_have_holds_nothing(tmp_path: Path) -> None:
+    file = tmp_path / "zoo.cfg"
+    file.write_text(f"dataDir={tmp_path}\ndataLogDir=a\\u0000\nclientPort=2181\n")
+    assert parse_arguments([str(file)]).data_dir == tmp_path / "fastzk"
+    file.write_text("dataDir=a\\u0000\nclientPort=2181\n")
+    with pytest.raises(ConfigError, match="without control characters"):
+        parse_arguments([str(file), "--id", "1"])

@@ -58,7 +58,7 @@ def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
 def _times(directory: Path, *beginnings: str) -> list[float]:
     """When the files were written whose names begin so.  Raises OSError, where glob() would find nothing."""
     times = []
-    with suppress(FileNotFoundError, NotADirectoryError):
+    with suppress(FileNotFoundError, NotADirectoryError, ValueError):  # the last: a NUL in its name
         for name in os.listdir(directory):
             if name.startswith(beginnings):
                 with suppress(FileNotFoundError):  # it goes as we look
