@@ -51,6 +51,6 @@ cdef inline caller_t session_caller(arena_t *a, ref_t session) noexcept nogil:
     who.identities = NULL
     who.size = 0
     if identities:
-        who.identities = (<const acl_t *>arena_own(a, identities)).vector
+        who.identities = (<acl_t *>arena_own(a, identities)).vector
         who.size = (<const acl_t *>arena_own(a, identities)).size
     return who
