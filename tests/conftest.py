@@ -43,6 +43,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 # Files that take longest, the longest first: begun last, one alone would keep all waiting.
 LONG = (
     "test_day",
+    "test_missing_files",
     "test_command_line",
     "test_differential",
     "test_curator",
@@ -67,6 +68,10 @@ LONG = (
     "test_peer_tls",
     "test_command_text",
     "test_tls",
+    "test_take_over_steps",
+    "test_failing_lookups",
+    "test_sandbox",
+    "test_who_process",
     "test_read_only",
     "test_examples",
     "test_prometheus",
@@ -83,6 +88,7 @@ LONG = (
     "test_stopped_node",
     # Of those that start no node.
     "test_world",
+    "test_world_missing_files",
     "test_worker_engine",
     "test_instructions",
     "test_tree_twin",
