@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from fastzk import Client
+from fastzk.storage.stored_state import StateDamaged, read_state
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
 from support.faults import ORDINARY, Faults
 
@@ -36,9 +37,12 @@ def scene(disk: Path, shim: Path) -> Iterator[tuple[Node, Faults]]:
             assert client.exists("/last")
 
 
-def recover(node: Node) -> subprocess.CompletedProcess:
-    command = [*node.command[: node.command.index("--id")], "recover", "--yes", "--data-dir", node.data_dir]
+def run(*command: str | Path) -> subprocess.CompletedProcess:
     return subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+
+
+def recover(node: Node) -> subprocess.CompletedProcess:
+    return run(*node.command[: node.command.index("--id")], "recover", "--yes", "--data-dir", node.data_dir)
 
 
 def test_a_start_ends_with_the_cause(scene: tuple[Node, Faults]) -> None:
@@ -59,6 +63,43 @@ def test_recover_gives_up_no_log(scene: tuple[Node, Faults]) -> None:
     done = recover(node)
     faults.end()
     assert (done.returncode, done.stderr) == (2, f"fastzk-node: {node.data_dir}/log: Input/output error\n"), done.stdout
+
+
+def test_recover_puts_nothing_that_was_given_up_in_the_place_of_newer_data(scene: tuple[Node, Faults]) -> None:
+    node, faults = scene
+    assert node.stop() == 0
+    (node.data_dir / "next").mkdir()
+    (node.data_dir / "next" / "identity").touch()
+    faults.begin("stat", "/data/identity", errno.EIO)
+    done = recover(node)
+    faults.end()
+    assert "identity: Input/output error" in done.stderr
+    assert [each.name for each in (node.data_dir / "next").iterdir()] == ["identity"]
+
+
+def test_no_new_tree_begins_below_the_old_one(scene: tuple[Node, Faults]) -> None:
+    node, faults = scene
+    assert node.stop() == 0
+    file = node.home / "zoo.cfg"
+    file.write_text(f"dataDir={node.data_dir}\nclientPortAddress=127.0.0.1\nclientPort={node.zk[1]}\n")
+    faults.begin("stat", "/data/identity", errno.EIO)
+    done = run(*node.command[: node.command.index("--id")], file)
+    faults.end()
+    assert "identity: cannot be looked up (Input/output error)" in done.stderr
+    assert not (node.data_dir / "fastzk").exists()
+
+
+def test_an_export_takes_no_directory_for_new_that_holds_something(scene: tuple[Node, Faults]) -> None:
+    node, faults = scene
+    assert node.stop() == 0
+    (target := node.home / "target").mkdir()
+    (target / "log.1").touch()
+    *with_shim, program = node.command[: node.command.index("--id")]
+    faults.begin("stat", "/target", errno.EIO)
+    done = run(*with_shim, Path(program).with_name("fastzk"), "export-zookeeper", node.data_dir, target)
+    faults.end()
+    assert f"{target}: Input/output error" in done.stderr
+    assert [each.name for each in target.iterdir()] == ["log.1"]
 
 
 @pytest.mark.parametrize("part", ["log", "snapshots/"])
@@ -101,5 +142,7 @@ def test_a_link_to_a_volume_that_is_not_mounted_is_named(scene: tuple[Node, Faul
         assert node.wait_end() == 2
         assert said in node.log_tail()
         assert said in recover(node).stderr
+        with pytest.raises(StateDamaged, match=said):  # for backup and export
+            read_state(str(node.data_dir))
         link.unlink()
         away.rename(link)

@@ -210,7 +210,7 @@ def test_a_directory_that_may_not_be_entered_is_not_said_to_be_gone(disk: Path, 
         node.start()
         assert node.wait_end() == 2
         (node.home / closed).chmod(0o700)
-        assert node.log_tail().count(f"cannot be entered for lack of permission: see `chmod u+x {node.home / closed}`") == 2
+        assert node.log_tail().count(f"cannot be entered for lack of permission: see `chmod u+rwx {node.home / closed}`") == 2
         ensemble.restart(node)
         with Client(node.native_host) as client:
             assert client.exists("/kept")

@@ -4,6 +4,7 @@ Method: a real node from a file with its myid, as the official image writes it; 
 a restart, finds what it wrote.  Three nodes from one file and one dynamic file, as configuration management lays them down."""
 
 import re
+import shutil
 import ssl
 import subprocess
 import urllib.request
@@ -79,6 +80,22 @@ def stores(home: Path) -> str:
     return "\n".join(["sslQuorum=true", *lines, ""])
 
 
+def come_back_empty(node: Node, data: Path) -> None:
+    """A member has lost its directory, and ZooKeeper's old one is still there: its operator does what he is told."""
+    assert node.stop() == 0
+    shutil.rmtree(data / "fastzk")
+    (data / "version-2").mkdir()
+    (data / "version-2" / "snapshot.1").touch()
+    node.start()
+    assert node.wait_end() == 2
+    (told,) = re.findall(r"start it once with (--data-dir) (\S+)", node.log_tail())
+    for command in ([*node.command, *told], node.command):
+        assert not node.is_running or node.stop() == 0
+        node.command = command
+        node.start()
+        wait_for(lambda: node.mode() == "follower", 30.0, "the member to serve again")
+
+
 @pytest.mark.parametrize("has_tls", [False, True])
 def test_three_nodes_find_each_other_by_their_server_lines(tmp_path: Path, has_tls: bool) -> None:
     if has_tls and not has_openssl():
@@ -120,6 +137,8 @@ def test_three_nodes_find_each_other_by_their_server_lines(tmp_path: Path, has_t
         if has_tls:
             shown = ssl.get_server_certificate(("localhost", ports[3]), timeout=STOP_S_MAX)
             assert shown in (tmp_path / "tls" / "node.crt").read_text()
+        else:
+            come_back_empty(nodes[2], tmp_path / "3")
         assert [node.stop() for node in nodes] == [0, 0, 0]
     finally:
         for node in nodes:

@@ -18,11 +18,12 @@ import pytest
 
 from fastzk.config import Address
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify, whose_file
+from fastzk.storage.data_directory import DataDirectory, Identity, IdentityError, identify
 from fastzk.storage.directory_lock import is_in_use
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import LogWriter, SegmentLog
+from fastzk.storage.permissions import whose_file
 from fastzk.storage.segments import End
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VoteFile

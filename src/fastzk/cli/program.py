@@ -58,6 +58,7 @@ from fastzk.cli.places import (
 from fastzk.cli.texts import json_line
 from fastzk.cli.tokenizer import words_of
 from fastzk.errors import ClientTimeoutError, ConnectionLoss, FastzkError, LockTimeout, TlsError
+from fastzk.storage.permissions import mode_advice
 from fastzk.text_files import lines_of
 from fastzk.version import VERSION
 
@@ -282,7 +283,7 @@ def tell(error: BaseException, connection: Connection | None, is_json: bool = Fa
             code = NO_SERVER if is_alone else 1
             text = told(error, connection.place if connection is not None else Place(""))
         case OSError(strerror=str(reason)):
-            text = f"{error.filename}: {reason}" if error.filename else reason
+            text = f"{error.filename}: {reason}{mode_advice(error)}" if error.filename else reason
         case _:
             text = str(error)
     if code == 1 and command == "exists":  # which is its answer "no"

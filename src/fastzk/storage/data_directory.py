@@ -21,9 +21,7 @@ the versions that would take those for damaged.  A directory that begins another
 import errno
 import glob
 import os
-import pwd
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
@@ -35,6 +33,7 @@ from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksu
 from fastzk.storage.directory_lock import LOCK_NAME, lock
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
+from fastzk.storage.permissions import DENIED, check_writable, why_denied
 from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
 from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
@@ -104,6 +103,7 @@ class DataDirectory:
             raise IdentityError(f"{path}: {_explain(e)}") from e
         try:
             is_new = not _has_identity(path)
+            check_writable(f"{path}/{LOG_NAME}")  # or the node would serve, and end when its segment is full
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
             return cls(path, node_id, identity, held, is_new=is_new)
         except OSError as e:
@@ -145,9 +145,10 @@ def claimed(path: str) -> Iterator[None]:
             os.seteuid(owner.st_uid)
         held = lock(path)
     except OSError as error:
+        why = _explain(error)  # as the user whom it has befallen
         os.seteuid(user)
         os.setegid(group)
-        raise IdentityError(f"{path}: {_explain(error)}") from error
+        raise IdentityError(f"{path}: {why}") from error
     try:
         yield
     finally:
@@ -360,9 +361,7 @@ def _has_identity(path: str) -> bool:
     try:
         return RealDisk().exists(f"{path}/{IDENTITY_NAME}")
     except PermissionError as error:
-        closed = next((str(each) for each in (Path(path), *Path(path).absolute().parents) if os.path.lexists(each)), path)
-        advice = whose_file(closed) or f": see `chmod u+x {shlex.quote(closed)}`"
-        raise IdentityError(f"{path}: cannot be entered for lack of permission{advice}") from error
+        raise IdentityError(f"{path}: cannot be entered for lack of permission{why_denied(error)}") from error
     except OSError as error:
         raise IdentityError(f"{path}: {_explain(error)}") from error
 
@@ -386,7 +385,6 @@ def _told(voters: str) -> str:
     return f"nodes {voters}" if "," in voters else f"node {voters} alone"
 
 
-_FULL_USE = os.R_OK | os.W_OK | os.X_OK
 _STRANGE = "{}: is neither empty nor a data directory of fastzk: it holds {!r}"
 _CUT_SHORT = "{}: `restore`, `recover` or an import was cut short here; do it again, and it goes on"
 
@@ -415,41 +413,11 @@ def _refuse_strangers(path: str) -> None:
         raise IdentityError(_STRANGE.format(path, strange[0]))
 
 
-def whose_file(path: object) -> str:
-    """For the end of a message that a file is denied: who owns it, or where it is to be made, if that is somebody else."""
-    if not isinstance(path, str):
-        return ""
-    for each in (path, os.path.dirname(path) or "."):
-        try:
-            owner, user = os.stat(each).st_uid, os.geteuid()
-        except OSError:
-            continue
-        told = f": {each} belongs to {user_name(owner)}, and this runs as user {user_name(user)}; see `chown -R`"
-        return told if owner != user else ""
-    return ""
-
-
-def why_denied(error: OSError) -> str:
-    """For the end of a message: the owner or the directory's mode that is in the way, if that is what the error comes of."""
-    if not isinstance(error, PermissionError) or not isinstance(path := error.filename, str):
-        return ""
-    closed = [each for each in (path, os.path.dirname(path)) if os.path.isdir(each) and not os.access(each, _FULL_USE)]
-    return whose_file(path) or (f": see `chmod u+rwx {shlex.quote(closed[0])}`" if closed else "")
-
-
-def user_name(uid: int) -> str:
-    """Its number where it has no name, as in a container."""
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return str(uid)
-
-
 def _explain(error: OSError) -> str:
     if error.errno in (errno.EWOULDBLOCK, errno.EAGAIN):
         return "in use by another process"
     if error.errno == errno.ENOTDIR:
         return "not a directory"
-    if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
-        return "not writable" + whose_file(error.filename)
+    if error.errno in DENIED:
+        return "not writable" + (": it is mounted read-only" if error.errno == errno.EROFS else why_denied(error))
     return (error.strerror or str(error)).lower()

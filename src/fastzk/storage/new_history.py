@@ -154,8 +154,9 @@ def finish(path: str) -> bool:
 
 
 def is_cut_short(path: str) -> bool:
-    """Whether write_directory() has made all, and was killed before the directory had its identity."""
-    return os.path.exists(f"{path}/{NEXT_NAME}/{IDENTITY_NAME}") and not os.path.exists(f"{path}/{IDENTITY_NAME}")
+    """Whether write_directory() has made all, and was killed before the directory had its identity.  Raises OSError."""
+    disk = RealDisk()
+    return disk.exists(f"{path}/{NEXT_NAME}/{IDENTITY_NAME}") and not disk.exists(f"{path}/{IDENTITY_NAME}")
 
 
 def is_made_of(path: str, node_id: int, state: StoredState) -> bool:

@@ -27,6 +27,7 @@ from contextlib import contextmanager
 from io import FileIO
 from typing import IO
 
+from fastzk.storage.disk import RealDisk
 from fastzk.storage.steady_file import SteadyFile
 from fastzk.zookeeper._snapshot_writer import SnapshotWriter
 
@@ -49,7 +50,7 @@ class TargetInUse(ValueError):  # noqa: N818
 
 def check_target(path: str) -> None:
     """Whether it is a new directory, or as good as one.  Raises TargetInUse, OSError."""
-    if os.path.lexists(path) and (there := sorted(set(os.listdir(path)) - _HARMLESS)):
+    if _is_there(path) and (there := sorted(set(os.listdir(path)) - _HARMLESS)):
         raise TargetInUse(
             f"{path}: is not empty, it holds {there[0]!r}; ZooKeeper would replay old logs on top, so name a new directory"
         )
@@ -60,7 +61,7 @@ def write_directory(path: str, writer: SnapshotWriter, zxid: int) -> None:
 
     Raises TargetInUse, OSError."""
     check_target(path)
-    is_new = not os.path.lexists(path)
+    is_new = not _is_there(path)
     os.makedirs(path, exist_ok=True)
     made = f"{path}/{_MADE}"
     os.mkdir(made, 0o700)
@@ -71,6 +72,11 @@ def write_directory(path: str, writer: SnapshotWriter, zxid: int) -> None:
         shutil.rmtree(path if is_new else made)
         raise
     _sync(path)
+
+
+def _is_there(path: str) -> bool:
+    """Raises OSError when that cannot be told: what is taken for new is removed after a failure."""
+    return RealDisk().exists(path) or os.path.islink(path)
 
 
 def _write_files(made: str, writer: SnapshotWriter, zxid: int) -> None:

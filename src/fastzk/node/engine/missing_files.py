@@ -21,8 +21,9 @@ from itertools import pairwise
 
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.snapshots import Snapshots
-from fastzk.storage.data_directory import IDENTITY_NAME, check_not_replaced, why_denied
+from fastzk.storage.data_directory import IDENTITY_NAME, check_not_replaced
 from fastzk.storage.log import LogWriter
+from fastzk.storage.permissions import why_denied
 
 LOOK_MS = 1000  # from one look that finds all to the next
 

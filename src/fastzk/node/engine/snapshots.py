@@ -31,6 +31,7 @@ from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.raft.messages import Range
 from fastzk.state.members import Members
 from fastzk.storage.log import LogWriter
+from fastzk.storage.permissions import why_denied
 from fastzk.storage.segments import End
 from fastzk.storage.snapshots import SnapshotJob, SnapshotStore, meta_of
 
@@ -197,7 +198,8 @@ class Snapshots:
         run.release()
         self.has_failed = run.error is not None
         if run.error is not None:
-            logger.warning("the snapshot at entry %d was given up: %s; the log is kept on", self._job.meta.index, run.error)
+            why = f"{run.error}{why_denied(run.error)}"
+            logger.warning("the snapshot at entry %d was given up: %s; the log is kept on", self._job.meta.index, why)
         else:
             level = logging.DEBUG if self._thrifty_bytes else logging.INFO  # on a disk that is nearly full there are very many
             logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)

@@ -4,18 +4,21 @@ Rule: it says what may be lost before it changes anything, and wants a yes.  Rul
 
 from __future__ import annotations
 
+import os
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from datetime import UTC, datetime
 
 from fastzk._core.apply.machine import RULES
 from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.checked import TextDamaged
-from fastzk.storage.data_directory import IdentityError, claimed, why_denied
+from fastzk.storage.data_directory import LOG_NAME, SNAPSHOTS_NAME, IdentityError, claimed
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.new_history import begin_history, finish, write_directory
+from fastzk.storage.permissions import check_writable, why_denied
 from fastzk.storage.segments import LogDamaged
 from fastzk.storage.stored_state import StoredState, read_directory
 
@@ -36,11 +39,12 @@ def main(arguments: Sequence[str]) -> int:
 
     config = parse_arguments([*(each for each in arguments if each != YES), "--insecure-listen"])  # nothing listens here
     path = str(config.data_dir)
-    try:
-        with claimed(path):
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(claimed(path))
             return _recover(path, config.node_id, is_sure=YES in arguments)
-    except OSError as error:
-        raise IdentityError(f"{error.filename or path}: {error.strerror}{why_denied(error)}") from error
+        except OSError as error:  # told while root still acts as the directory's owner
+            raise IdentityError(f"{error.filename or path}: {error.strerror}{why_denied(error)}") from error
 
 
 def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
@@ -55,6 +59,9 @@ def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
     print(_told(path, state), flush=True)
     if len(state.members.members) > 1:
         print(f"\n{_WARNING}", flush=True)
+    for moved in (f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
+        if not os.path.islink(moved):  # to move a directory is to write its `..`
+            check_writable(moved)
     if not is_sure and not _is_confirmed():
         print("Nothing was changed.")
         return 1

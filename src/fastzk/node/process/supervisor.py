@@ -42,8 +42,9 @@ from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
-from fastzk.storage.data_directory import DataDirectory, IdentityError, why_denied
+from fastzk.storage.data_directory import DataDirectory, IdentityError
 from fastzk.storage.log import LogDamaged, LogFailed
+from fastzk.storage.permissions import why_denied
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
 from fastzk.storage.vote import VoteDamaged
@@ -287,7 +288,8 @@ class Supervisor:
             logger.warning("the engine is to be started anew: %s", asked)
             status = STATUS_RESTART
         except LogFailed as error:
-            status = _say_what_failed(str(error), 0 if error.is_overdrawn else error.code)
+            why = why_denied(OSError(error.code, "", error.file))
+            status = _say_what_failed(f"{error}{why}", 0 if error.is_overdrawn else error.code)
         except BaseException as error:
             status = say_restriction(error) or _say_error(error)
         finally:

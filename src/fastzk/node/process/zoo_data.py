@@ -7,6 +7,7 @@ Rule: what cannot be read may be data.  Beside data of ours that is only told: i
 import os
 from contextlib import suppress
 from pathlib import Path
+from stat import S_ISREG
 
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.storage.broken_links import broken_link
@@ -16,7 +17,13 @@ from fastzk.storage.data_directory import IDENTITY_NAME
 def left_by_fastzk(found: ZooCfg) -> list[Remark]:
     """By a node whose --data-dir was what is dataDir now."""
     own = Path(found.data_dir)
-    if os.path.isfile(own.parent / IDENTITY_NAME) and not os.path.isfile(own / IDENTITY_NAME):
+    try:
+        is_left = not os.path.isfile(own / IDENTITY_NAME) and S_ISREG(os.stat(own.parent / IDENTITY_NAME).st_mode)
+    except (FileNotFoundError, NotADirectoryError, PermissionError, ValueError):  # none, or who opens the directory says why
+        return []
+    except OSError as error:
+        return [Remark(Fate.REFUSED, f"{error.filename}: cannot be looked up ({error.strerror}), so data may be there")]
+    if is_left:
         text = f"{own.parent}: is a data directory of fastzk itself, and by this file a new one would begin in {own}"
         return [Remark(Fate.REFUSED, f"{text}. Add --data-dir {own.parent} to go on with it, or move all but myid there")]
     return []

@@ -24,7 +24,7 @@ from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
 from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig
-from fastzk.storage.data_directory import user_name
+from fastzk.storage.permissions import user_name
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
 from fastzk.wire.records import decode_reply, decode_request
