@@ -1,10 +1,10 @@
 """Three nodes on small disks that are filled; to be run as root in a mount namespace of its own (test_small_disks.py):
 
-    unshare --mount --propagation private python small_disks.py DIRECTORY
+    unshare --mount --propagation private python small_disks.py DIRECTORY all|log|snapshots
 
 Each has an ext4 in a file, and a part of it is taken by a file that is nobody's.  A client creates znodes until it is refused;
 reads, and writes that make nothing larger, must go on, for more than the disks hold.  Then that file is removed, and znodes can be
-created again, by the same processes.
+created again, by the same processes.  The last word says what the small disk holds; with only the log on it nobody is refused.
 
 Status 0: so it was; 77: there are no such disks to be had here."""
 
@@ -21,6 +21,7 @@ from fastzk.testing.ensemble import Ensemble, wait_for
 CANNOT = 77
 DISK_MB, TAKEN_MB = 60, 20
 SIZE = 50_000
+ZNODES = 900
 SECONDS = 60
 
 
@@ -47,13 +48,13 @@ def create(client: KazooClient, number: int) -> bool:
     return True
 
 
-def check(ensemble: Ensemble, places: list[Path]) -> None:
+def check(ensemble: Ensemble, places: list[Path], holds: str) -> None:
     processes = [node.process.pid for node in ensemble.nodes if node.process is not None]
     client = KazooClient(ensemble.zk_hosts, timeout=20)
     client.start(SECONDS)
-    count = next(number for number in range(2000) if not create(client, number))
+    count = next((number for number in range(ZNODES) if not create(client, number)), ZNODES)
     print(f"{count} znodes of {SIZE} bytes on disks of {DISK_MB - TAKEN_MB} MB")
-    assert 50 < count < 600
+    assert count == ZNODES if holds == "log" else 50 < count < 600
     for turn in range(DISK_MB * 1_000_000 // SIZE):
         client.set(f"/z{turn % count}", bytes([turn % 256]) * SIZE)
         assert client.get(f"/z{(turn + 1) % count}")[1].dataLength == SIZE
@@ -67,7 +68,7 @@ def check(ensemble: Ensemble, places: list[Path]) -> None:
     client.close()
 
 
-def main(directory: Path) -> int:
+def main(directory: Path, holds: str) -> int:
     places = [directory / "disks" / str(number) for number in (1, 2, 3)]
     try:
         for number, place in enumerate(places, 1):
@@ -79,9 +80,14 @@ def main(directory: Path) -> int:
         ensemble = Ensemble(3, directory)
         for node, place in zip(ensemble.nodes, places, strict=True):
             at = node.command.index("--data-dir") + 1
-            node.command[at] = str(place / "data")
+            data, log = (node.data_dir, place / "log") if holds == "log" else (place / "data", node.home / "apart")
+            node.command[at] = str(data)
+            if holds != "all":
+                data.mkdir(parents=True)
+                log.mkdir(parents=True)
+                (data / "log").symlink_to(log)
         with ensemble:
-            check(ensemble, places)
+            check(ensemble, places, holds)
     finally:
         for place in places:
             with contextlib.suppress(subprocess.CalledProcessError):
@@ -90,4 +96,4 @@ def main(directory: Path) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1])))
+    sys.exit(main(Path(sys.argv[1]), sys.argv[2]))

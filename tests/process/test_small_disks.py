@@ -15,10 +15,11 @@ PROGRAM = Path(__file__).with_name("small_disks.py")
 CANNOT = 77
 
 
-def test_full_disks_refuse_what_grows_and_nothing_else(tmp_path: Path) -> None:
+@pytest.mark.parametrize("holds", ["all", "log", "snapshots"])
+def test_full_disks_refuse_what_grows_and_nothing_else(tmp_path: Path, holds: str) -> None:
     if os.geteuid() != 0:
         pytest.skip("only root can mount the disks that this needs: run this test as root")
-    command = ["unshare", "--mount", "--propagation", "private", sys.executable, str(PROGRAM), str(tmp_path)]
+    command = ["unshare", "--mount", "--propagation", "private", sys.executable, str(PROGRAM), str(tmp_path), holds]
     done = subprocess.run(command, capture_output=True, text=True, timeout=380, check=False)
     if done.returncode == CANNOT or "unshare failed" in done.stderr:
         pytest.skip(f"no disks to be filled: {done.stdout}{done.stderr}")

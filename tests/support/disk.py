@@ -180,6 +180,8 @@ class SimulatedDisk:
         # Since the last sync of their directory, what became of names: made, removed, or, in one step, renamed.
         self._entries: list[list[_Name]] = []
         self._directories: set[str] = set()
+        # A directory that nothing can be renamed into, or out of.
+        self.mount_point: str | None = None
         # Paths of those that empty() has cut.
         self.emptied: set[str] = set()
         # Files that cannot be read.
@@ -215,6 +217,8 @@ class SimulatedDisk:
 
     def rename(self, old: str, new: str) -> None:
         self.operation(old)
+        if self.mount_point and old.startswith(f"{self.mount_point}/") != new.startswith(f"{self.mount_point}/"):
+            raise OSError(errno.EXDEV, "it is on another file system", old)
         if old not in self._files:
             raise FileNotFoundError(errno.ENOENT, "there is no such file", old)
         inode = self._files.pop(old)

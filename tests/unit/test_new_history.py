@@ -210,11 +210,14 @@ def test_a_directory_is_not_made_of_the_same_tree_with_other_sessions(old: Path,
     assert not is_made_of(str(tmp_path / "new"), NODE_ID, with_session(5000))
 
 
-def test_a_directory_is_the_old_one_or_the_new_one_wherever_the_power_goes(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_log_apart", [False, True])
+def test_a_directory_is_the_old_one_or_the_new_one_wherever_the_power_goes(tmp_path: Path, is_log_apart: bool) -> None:
     outcomes = []
     for operation in range(1, 100):
         path = make_directory(tmp_path / str(operation))
         before = {file.relative_to(path): file.read_bytes() for file in path.rglob("*") if file.is_file()}
+        if is_log_apart:
+            (path / "log").symlink_to((path / "log").rename(tmp_path / f"volume{operation}"))
         with pytest.MonkeyPatch.context() as patch, suppress(Killed), claimed(str(path)):
             renames = kill_at(patch, operation)
             state = read_directory(RealDisk(), str(path), is_running=False)
@@ -234,9 +237,9 @@ def test_a_directory_is_the_old_one_or_the_new_one_wherever_the_power_goes(tmp_p
         assert found.soundness.is_sound
         outcomes.append((is_startable, is_new))
         kept = path / "former.1" if is_new else path
-        after = {file.relative_to(kept): file.read_bytes() for file in kept.rglob("*") if file.is_file()}
+        assert (path / "log").is_symlink() == is_log_apart
         for name in ("identity", "members", "history", "soundness", "log/log.0000000000000001"):
-            assert after[Path(name)] == before[Path(name)], f"{name}, when the power went at {operation}"
+            assert (kept / name).read_bytes() == before[Path(name)], f"{name}, when the power went at {operation}"
         if renames() < operation:
             break
     assert outcomes == sorted(outcomes, key=lambda outcome: outcome[1]), "once it is the new one it stays so"

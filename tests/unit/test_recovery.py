@@ -459,12 +459,16 @@ def damage_tail(made: Made) -> None:
 
 @pytest.mark.parametrize("mode", CRASH_MODES)
 @pytest.mark.parametrize("spoil", [cut_segment, spoil_header, spoil_vote, spoil_soundness, spoil_all, make_hole, damage_tail])
-def test_a_crash_at_any_operation_never_ends_in_sound(spoil: Callable[[Made], None], mode: CrashMode) -> None:
+@pytest.mark.parametrize("mount_point", [None, LOG], ids=["together", "apart"])
+def test_a_crash_at_any_operation_never_ends_in_sound(
+    mount_point: str | None, spoil: Callable[[Made], None], mode: CrashMode
+) -> None:
     operation, is_stopped = 0, True
     while is_stopped:
         operation, is_stopped = operation + 1, False
         made = make_directory(BATCHES)
         spoil(made)
+        made.disk.mount_point = mount_point
         made.disk.stop_at(operation)
         try:
             made.recover(nonce=1)
@@ -498,6 +502,20 @@ def test_a_crash_while_the_log_begins_anew_behind_a_snapshot_loses_nothing(mode:
         made.disk.crash(Random(operation), mode if is_stopped else "all")
         assert made.is_whole(made.recover())
     assert operation > 3
+
+
+@pytest.mark.parametrize("has_snapshot", [False, True])
+def test_a_log_that_is_given_up_takes_no_file_of_others_along(has_snapshot: bool) -> None:
+    made = make_directory(BATCHES)
+    if has_snapshot:
+        made = with_snapshots(made, len(made.ranges) - 1)
+    for path in segments(made)[2:] if has_snapshot else segments(made)[:1]:
+        made.disk.remove(path)
+    others = {f"{LOG}/notes.txt", f"{LOG}/lost+found/#12"}
+    for path in others:
+        made.disk.put(path, b"")
+    assert not len(made.recover().log.blocks)
+    assert others < set(made.disk.paths())
 
 
 def test_a_failed_operation_of_the_recovery_ends_it() -> None:

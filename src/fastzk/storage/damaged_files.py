@@ -1,9 +1,11 @@
 """What was found damaged is kept for people: DATA/damaged/<occasion>.<name of the file>.
 
 Rule: nothing here is ever read back by a node.  Rule: a file is renamed, so its bytes are the ones that were found, also those
-that cannot be read; small files, whose place is taken by a new one at once, are copied.
+that cannot be read; small files, whose place is taken by a new one at once, are copied.  One on another file system goes to a
+`damaged` beside itself.
 Rule: the last EVIDENCE_KEPT occasions are kept; a disk must not fill up with what nobody looked at."""
 
+import errno
 import re
 
 from fastzk.limits import EVIDENCE_KEPT
@@ -21,14 +23,21 @@ class DamagedFiles:
         self.path = f"{directory}/{EVIDENCE_NAME}"
         self._disk = disk
         self._occasion = 0
+        self._apart: dict[str, DamagedFiles] = {}
 
     def move(self, path: str) -> str:
         """Takes a file away, for certain; gives its new path."""
-        kept = self._place(path)
-        self._disk.rename(path, kept)
+        kept, directory = self._place(path), path.rpartition("/")[0]
+        try:
+            self._disk.rename(path, kept)
+        except OSError as error:
+            beside = self._apart.setdefault(directory, DamagedFiles(self._disk, directory))
+            if error.errno != errno.EXDEV or beside.path == self.path:
+                raise
+            return beside.move(path)
         # In this order: after a crash the file has one name or both.
         self._disk.sync_dir(self.path)
-        self._disk.sync_dir(path.rpartition("/")[0])
+        self._disk.sync_dir(directory)
         return kept
 
     def copy(self, path: str) -> str:

@@ -33,6 +33,7 @@ from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksu
 from fastzk.storage.directory_lock import LOCK_NAME, lock
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
+from fastzk.storage.log_directory import LOG_NAME as LOG_NAME
 from fastzk.storage.permissions import DENIED, check_writable, why_denied
 from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
@@ -40,7 +41,6 @@ from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
 FORMAT_VERSION = 2  # of a directory that is made
 STAMPED_FORMAT = 3
-LOG_NAME = "log"
 IDENTITY_NAME = "identity"
 MEMBERS_NAME = "members"
 RULES_NAME = "rules"
@@ -100,7 +100,7 @@ class DataDirectory:
         try:
             held = lock(path)
         except OSError as e:
-            raise IdentityError(f"{path}: {_explain(e)}") from e
+            raise _unusable(path, e) from e
         try:
             is_new = not _has_identity(path)
             check_writable(f"{path}/{LOG_NAME}")  # or the node would serve, and end when its segment is full
@@ -133,28 +133,34 @@ def claimed(path: str) -> Iterator[None]:
 
     Raises IdentityError."""
     _refuse_broken_links(path)
-    there = set(os.listdir(path)) if os.path.isdir(path) else set()
-    strange = there - {LOCK_NAME, "lost+found"}
+    there = contents(path) if os.path.isdir(path) else set()
     user, group = os.geteuid(), os.getegid()
     try:
-        if strange and not there & {IDENTITY_NAME, NEXT_NAME} and not _has_segments(RealDisk(), path):
-            raise IdentityError(_STRANGE.format(path, min(strange)))
+        if there and not there & {IDENTITY_NAME, NEXT_NAME} and not _has_segments(RealDisk(), path):
+            raise IdentityError(_STRANGE.format(path, min(there)))
         if user == 0 and os.path.isdir(path):
             owner = os.stat(path)
             os.setegid(owner.st_gid)
             os.seteuid(owner.st_uid)
         held = lock(path)
     except OSError as error:
-        why = _explain(error)  # as the user whom it has befallen
+        refusal = _unusable(path, error)  # as the user whom it has befallen
         os.seteuid(user)
         os.setegid(group)
-        raise IdentityError(f"{path}: {why}") from error
+        raise refusal from error
     try:
         yield
     finally:
         held.close()
         os.seteuid(user)
         os.setegid(group)
+
+
+def contents(path: str) -> set[str]:
+    """The names in a directory, but those that an empty one may have: a place for the log is one.  Raises OSError."""
+    there = set(os.listdir(path)) - {LOCK_NAME, "lost+found"}
+    is_place = os.path.isdir(f"{path}/{LOG_NAME}") and IDENTITY_NAME not in there and not _is_used(RealDisk(), path)
+    return there - {LOG_NAME} if is_place else there
 
 
 def new_uid() -> int:
@@ -296,8 +302,9 @@ def _upgrade(disk: Disk, path: str, node_id: int, of: str, voters: Sequence[int]
 
 
 def _is_used(disk: Disk, path: str) -> bool:
-    """Whether a log has been begun here."""
-    return disk.exists(f"{path}/{LOG_NAME}") and bool(disk.list(f"{path}/{LOG_NAME}"))
+    """Whether a log has been begun here, ours or another program's."""
+    names = disk.list(f"{path}/{LOG_NAME}") if disk.exists(f"{path}/{LOG_NAME}") else []
+    return any(name not in ("lost+found", "damaged") and not FORMER_NAME.fullmatch(name) for name in names)
 
 
 def _found(disk: Disk, path: str, node_id: int, members: bytes, uid: int) -> None:
@@ -399,9 +406,13 @@ def _refuse_strangers(path: str) -> None:
     if _has_identity(path) or not os.path.isdir(path):
         return
     try:
-        strange = sorted(set(os.listdir(path)) - _BEGINNINGS)
+        there = contents(path)
     except OSError as e:
-        raise IdentityError(f"{path}: {_explain(e)}") from e
+        raise _unusable(path, e) from e
+    if there == {LOG_NAME} and os.path.isdir(f"{path}/{LOG_NAME}"):
+        text = f"{path}/{LOG_NAME}: holds a log or other files, and the rest of the data directory is empty"
+        raise IdentityError(f"{text}; bring that back, or move the files away to begin without them")
+    strange = sorted(there - _BEGINNINGS)
     if NEXT_NAME in strange:
         raise IdentityError(_CUT_SHORT.format(path))
     if strange and {name for name in strange if not FORMER_NAME.fullmatch(name)} <= _LATER:
@@ -411,6 +422,11 @@ def _refuse_strangers(path: str) -> None:
         raise IdentityError(text)
     if strange:
         raise IdentityError(_STRANGE.format(path, strange[0]))
+
+
+def _unusable(path: str, error: OSError) -> IdentityError:
+    log = f"{path}/{LOG_NAME}"
+    return IdentityError(f"{log if error.filename == log else path}: {_explain(error)}")
 
 
 def _explain(error: OSError) -> str:

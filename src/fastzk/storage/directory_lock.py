@@ -1,15 +1,17 @@
-"""One process at a time in a data directory: two locks of flock, held as long as it or a child of it lives, however they end.
+"""One process at a time in a data directory: locks of flock, held as long as it or a child of it lives, however they end.
 
 DATA/lock   the one that older versions know, and that a file system of a network shows to other machines
-DATA        holds when somebody removes that file as stale; and systemd-tmpfiles cleans nothing below it (tmpfiles.d(5))"""
+DATA        holds when somebody removes that file as stale; and systemd-tmpfiles cleans nothing below it (tmpfiles.d(5))
+DATA/log    which may be a link, and then that of a copy of DATA, too"""
 
 import errno
 import fcntl
 import os
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 from fastzk.storage.disk import DIRECTORY_MODE, FILE_MODE, RealDisk
+from fastzk.storage.log_directory import LOG_NAME
 
 LOCK_NAME = "lock"
 # Who only asks whether a directory is in use holds a lock for a moment; a node that was killed until the kernel has taken back
@@ -34,6 +36,8 @@ def lock(path: str) -> ExitStack:
         if not _take(held, f"{path}/{LOCK_NAME}", os.O_RDWR | os.O_CREAT, fcntl.LOCK_EX, _TRIES):
             raise OSError(errno.ENOLCK, _UNLOCKED)
         _take(held, path, os.O_RDONLY, fcntl.LOCK_EX, _TRIES)
+        with suppress(FileNotFoundError, NotADirectoryError, PermissionError):  # who reads it says so
+            _take(held, f"{path}/{LOG_NAME}", os.O_RDONLY | os.O_DIRECTORY, fcntl.LOCK_EX, _TRIES)
         return held.pop_all()
 
 
@@ -63,5 +67,6 @@ def _take(held: ExitStack, path: str, flags: int, kind: int, tries: int) -> bool
                 return False
             tries -= 1
             if not tries or error.errno != errno.EWOULDBLOCK:
+                error.filename = path
                 raise
         time.sleep(_PAUSE_S)

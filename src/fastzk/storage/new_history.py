@@ -18,6 +18,7 @@ either not begun, or is ended by the next try; until then no node starts there."
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 from contextlib import ExitStack, closing
@@ -41,14 +42,15 @@ from fastzk.storage.data_directory import (
     STAMPED_FORMAT,
     IdentityError,
     claimed,
+    contents,
     new_uid,
     whose,
     write_identity,
     write_rules,
 )
-from fastzk.storage.directory_lock import LOCK_NAME
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
+from fastzk.storage.log_directory import log_files
 from fastzk.storage.snapshot_file import read_chunks, read_header
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile
@@ -107,7 +109,7 @@ def restore_into(path: str, node_id: int, state: StoredState, members: Members, 
         if finish(path):
             begin_history(state, members)
             return is_made_of(path, node_id, state)
-        if there := sorted(set(os.listdir(path)) - {LOCK_NAME, NEXT_NAME, "lost+found"}):
+        if there := sorted(contents(path) - {NEXT_NAME}):
             raise IdentityError(f"{path}: is not empty, it holds {there[0]!r}; a backup is restored into an empty --data-dir")
         begin_history(state, members)
         write_directory(path, node_id, state, now_s)
@@ -198,7 +200,10 @@ def _put_in_place(disk: Disk, path: str) -> str:
     for name in (*_MADE, _DIVERGED_NAME):
         # One that is not in DATA/next any more has its place already.
         if disk.exists(f"{path}/{name}") and (name == _DIVERGED_NAME or disk.exists(f"{made}/{name}")):
-            disk.rename(f"{path}/{name}", f"{old}/{name}")
+            if name == LOG_NAME:
+                _put_log_aside(disk, path)
+            else:
+                disk.rename(f"{path}/{name}", f"{old}/{name}")
             disk.sync_dir(path)
     disk.sync_dir(old)
     for name in reversed(_MADE):
@@ -208,9 +213,47 @@ def _put_in_place(disk: Disk, path: str) -> str:
     disk.sync_dir(path)
     former = ""
     if disk.list(old):
-        numbers = [int(match[1]) for name in disk.list(path) if (match := FORMER_NAME.fullmatch(name))]
-        former = f"{path}/former.{max(numbers, default=0) + 1}"
+        former = _next_former(disk, path)
         disk.rename(old, former)
         disk.sync_dir(path)
     shutil.rmtree(made)
     return former
+
+
+def _next_former(disk: Disk, directory: str) -> str:
+    numbers = [int(match[1]) for name in disk.list(directory) if (match := FORMER_NAME.fullmatch(name))]
+    return f"{directory}/former.{max(numbers, default=0) + 1}"
+
+
+def _put_log_aside(disk: Disk, path: str) -> None:
+    """A link or a mount point stays, for the new log; the old one goes to a former.N in there, and a link to that is kept."""
+    log, made = f"{path}/{LOG_NAME}", f"{path}/{NEXT_NAME}"
+    old = f"{made}/{_OLD_NAME}"
+    kept, names = f"{old}/{LOG_NAME}", log_files(disk, log) if os.path.isdir(log) else []
+    if names or disk.list(old):
+        if not disk.exists(kept):
+            if _rename_unless_apart(disk, log, kept):
+                return
+            former = _next_former(disk, os.path.realpath(log))
+            disk.make_dir(former)
+            disk.sync_dir(log)
+            os.symlink(former, kept)
+        disk.sync_dir(old)
+        for name in names:
+            disk.rename(f"{log}/{name}", f"{kept}/{name}")
+        disk.sync_dir(kept)
+        disk.sync_dir(log)
+    os.rmdir(f"{made}/{LOG_NAME}")  # a new log is empty
+    disk.sync_dir(made)
+
+
+def _rename_unless_apart(disk: Disk, log: str, kept: str) -> bool:
+    if os.path.islink(log):
+        return False
+    try:
+        disk.rename(log, kept)
+    except OSError as error:
+        if error.errno != errno.EBUSY:  # by which alone a bind mount is told
+            raise
+        return False
+    return True

@@ -4,15 +4,29 @@ Rule: at each step a crash leaves a log that scan() takes and that ends no later
 
 from fastzk.storage.damaged_files import DamagedFiles
 from fastzk.storage.disk import Disk, File
+from fastzk.storage.log_directory import log_files
 from fastzk.storage.segment_file import SegmentFile
-from fastzk.storage.segments import HEADER_SIZE, READ_BYTES, End, Scan, open_segment, pack_header, pack_mark, segment_name
+from fastzk.storage.segments import (
+    FREE_PREFIX,
+    HEADER_SIZE,
+    READ_BYTES,
+    End,
+    Scan,
+    open_segment,
+    pack_header,
+    pack_mark,
+    segment_name,
+)
 
 
 def keep_prefix(disk: Disk, evidence: DamagedFiles, path: str, found: Scan) -> None:
     """Sets a segment aside and puts its right part, sealed, in its place.
 
     The part is written beside it and renamed: what the medium does not give back any more is not written on."""
-    part = evidence.beside(path, "kept")
+    directory = path.rpartition("/")[0]
+    part = f"{directory}/{FREE_PREFIX}kept"  # on the log's disk, and removed with the free files if a crash leaves it
+    if disk.exists(part):
+        disk.remove(part)
     old = open_segment(disk, path)
     new = SegmentFile(disk.open(part, create=True))
     new.stamp = old.stamp
@@ -25,13 +39,12 @@ def keep_prefix(disk: Disk, evidence: DamagedFiles, path: str, found: Scan) -> N
         new.close()
     evidence.move(path)
     disk.rename(part, path)
-    disk.sync_dir(path.rpartition("/")[0])
-    disk.sync_dir(evidence.path)
+    disk.sync_dir(directory)
 
 
 def remove_all(disk: Disk, directory: str) -> None:
     """Removes every segment, newest first."""
-    for name in reversed(disk.list(directory)):
+    for name in reversed(log_files(disk, directory)):
         disk.remove(f"{directory}/{name}")
         disk.sync_dir(directory)
 

@@ -19,10 +19,10 @@ from dataclasses import dataclass, field
 from fastzk._core.apply.blocks import block_checksum
 from fastzk.storage.checked import TextDamaged
 from fastzk.storage.damaged_files import DamagedFiles
-from fastzk.storage.data_directory import LOG_NAME
 from fastzk.storage.disk import Disk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
+from fastzk.storage.log_directory import LOG_NAME, log_files
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
 from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, examine_from, segment_names, sorted_out
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
@@ -261,7 +261,7 @@ class _Recovery:
         segments = self.found.segments
         path = f"{self.log_path}/log.{segments[0]:016x}"
         self.losses.append(LogDamaged(path, 0, reason))
-        listed = [f"{self.log_path}/{name}" for name in self.disk.list(self.log_path) if not name.startswith(FREE_PREFIX)]
+        listed = [f"{self.log_path}/{name}" for name in log_files(self.disk, self.log_path) if not name.startswith(FREE_PREFIX)]
         self.aside += [name for name in reversed(listed) if name not in self.aside]
         self.is_log_dropped = True
         self.restart = self.snapshot.end if self.snapshot else None

@@ -45,8 +45,8 @@ _HEADER = struct.Struct("<IIQQQQqQQ")
 _MARK = struct.Struct("<IIQQQQ")
 assert (_HEADER.size, _MARK.size) == (HEADER_SIZE, MARK_SIZE)
 
-_NAME_PREFIX = "log."
-_NAME_LENGTH = len(_NAME_PREFIX) + 16
+NAME_PREFIX = "log."
+_NAME_LENGTH = len(NAME_PREFIX) + 16
 _DIGITS = frozenset("0123456789abcdef")
 FREE_PREFIX = "free."  # of a file that waits to be written over (_free_files.pxd)
 _ZEROS = bytes(READ_BYTES)
@@ -116,7 +116,7 @@ class End:
 
 
 def segment_name(first_index: int) -> str:
-    return f"{_NAME_PREFIX}{first_index:016x}"
+    return f"{NAME_PREFIX}{first_index:016x}"
 
 
 def pack_header(end: End, stamp: int = 0, former_stamp: int = 0) -> bytes:
@@ -269,16 +269,16 @@ def sorted_out(listed: list[str]) -> tuple[list[str], list[str]]:
     names, misnamed = [name for name in listed if _is_segment(name)], []
     last = max(names, default="")
     for name in listed:
-        if name.startswith(_NAME_PREFIX) and not _is_segment(name):
+        if name.startswith(NAME_PREFIX) and not _is_segment(name):
             start = name[:_NAME_LENGTH]
-            wrong_count = sum(letter not in _DIGITS for letter in name.removeprefix(_NAME_PREFIX))
+            wrong_count = sum(letter not in _DIGITS for letter in name.removeprefix(NAME_PREFIX))
             if (len(name) == _NAME_LENGTH and wrong_count <= 1) or (_is_segment(start) and start > last):
                 misnamed.append(name)
     return names, misnamed
 
 
 def _is_segment(name: str) -> bool:
-    digits = name.removeprefix(_NAME_PREFIX)
+    digits = name.removeprefix(NAME_PREFIX)
     return len(name) == _NAME_LENGTH and len(digits) == 16 and not set(digits) - _DIGITS and int(digits, 16) > 0
 
 

@@ -20,8 +20,7 @@ from fastzk._core.tree.reads import answer
 from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.state.members import NOWHERE, Members
-from fastzk.storage.data_directory import IDENTITY_NAME, NEXT_NAME, IdentityError, claimed
-from fastzk.storage.directory_lock import LOCK_NAME
+from fastzk.storage.data_directory import IDENTITY_NAME, NEXT_NAME, IdentityError, claimed, contents
 from fastzk.storage.new_history import SEED_BYTES, finish, is_cut_short, is_made_of, write_directory
 from fastzk.storage.segments import End
 from fastzk.storage.stored_state import StoredState
@@ -48,10 +47,10 @@ def found_ensemble(path: str, node_id: int, found: Found, members: Members, now_
 
 def check_empty(path: str) -> None:
     """Raises IdentityError for a directory that something is in, unless it is what the next try finishes."""
-    there = os.listdir(path) if os.path.isdir(path) and not is_cut_short(path) else []
+    there = contents(path) if os.path.isdir(path) and not is_cut_short(path) else set()
     if IDENTITY_NAME in there:
         raise IdentityError(f"{path}: holds a node's data, of an earlier move perhaps; move it away first: `mv {path} {path}.old`")
-    if used := sorted(set(there) - {LOCK_NAME, NEXT_NAME, "lost+found"}):
+    if used := sorted(there - {NEXT_NAME}):
         raise IdentityError(f"{path}: is not empty, it holds {used[0]!r}; ZooKeeper's data go into an empty --data-dir")
 
 

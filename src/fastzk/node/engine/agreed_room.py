@@ -16,6 +16,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk._core.apply.machine import Machine
@@ -58,6 +59,15 @@ class DiskRoom:
     is_news: bool  # the disk is full now, or has room again: the others are to know at once
 
 
+class _Volume(NamedTuple):
+    """Bytes of one file system."""
+
+    room: int  # that are free, or may be
+    reserve: int  # that must be
+    left: int  # free behind the next snapshot
+    spare: int
+
+
 def snapshot_bytes(arena: Arena) -> int:
     """How many a snapshot would have now, about; the parts of large writes under way are in it."""
     counts = arena.counters()
@@ -82,7 +92,11 @@ class AgreedRoom:
         self._machine = machine
         self._arena = arena
         self._disk = disk
-        self._directories = [each for each in (writer.log.directory, snapshots) if each]
+        # Directories by their file system: the last has the snapshots.
+        by_device: dict[int, list[str]] = {}
+        for each in filter(None, (writer.log.directory, snapshots)):
+            by_device.setdefault(disk.status(each).inode[0], []).append(each)
+        self._volumes = list(by_device.values())
         self._writer = writer
         self._own = _Node(tree_bytes, is_full=False, heard_ms=0)
         self._others: dict[int, _Node] = {}
@@ -105,14 +119,14 @@ class AgreedRoom:
 
         There must be room for two: the next one is whole before the last one goes, and the log behind it; and for what comes until
         all have agreed that nothing may grow."""
-        free, size = self._disk.room(self._writer.log.directory)
         snapshot = snapshot_bytes(self._arena)
-        growth, self._snapshot_bytes = max(snapshot - self._snapshot_bytes, 0), snapshot
-        spare = min(size // DISK_RESERVE_PARTS, DISK_RESERVE_BYTES_MAX)
-        reserve = 2 * (snapshot + LOOKS_AHEAD * growth) + spare
-        if self._own.is_full:
-            reserve += reserve // 4  # what was made free must be worth it
-        room = free if free >= reserve else free + sum(map(self._disk.taken, self._directories))
+        growth = max(snapshot - self._snapshot_bytes, 0)
+        volumes = [self._volume(each, 0, 0) for each in self._volumes[:-1]]
+        volumes.append(
+            self._volume(self._volumes[-1], 2 * (snapshot + LOOKS_AHEAD * growth), snapshot if needed is None else needed)
+        )
+        self._snapshot_bytes = snapshot
+        room, reserve, _, _ = min(volumes, key=lambda each: each.room - each.reserve)
         was_full, is_full = self._own.is_full, self._writer.lacks_room or room < reserve
         if self._writer.lacks_room and not self._is_waiting:
             logger.warning("the disk is full: the log waits for room, and with it writes and new clients; reads go on for now")
@@ -121,9 +135,18 @@ class AgreedRoom:
         elif was_full and not is_full:
             logger.info("the disk has room again: %s", _of_what(room, reserve))
         self._own.is_full, self._is_waiting = is_full, self._writer.lacks_room
-        left = free - (snapshot if needed is None else needed)
-        log_bytes = min(spare // 4, THRIFTY_LOG_BYTES) if left < 2 * spare else 0
-        return DiskRoom(log_bytes, snapshot, is_urgent=left < spare // 2, is_news=is_full != was_full)
+        log_bytes = min((min(each.spare // 4, THRIFTY_LOG_BYTES) for each in volumes if each.left < 2 * each.spare), default=0)
+        is_urgent = any(each.left < each.spare // 2 for each in volumes)
+        return DiskRoom(log_bytes, snapshot, is_urgent, is_news=is_full != was_full)
+
+    def _volume(self, directories: list[str], for_snapshots: int, for_next: int) -> _Volume:
+        free, size = self._disk.room(directories[0])
+        spare = min(size // DISK_RESERVE_PARTS, DISK_RESERVE_BYTES_MAX)
+        reserve = for_snapshots + spare
+        if self._own.is_full:
+            reserve += reserve // 4  # what was made free must be worth it
+        room = free if free >= reserve else free + sum(map(self._disk.taken, directories))
+        return _Volume(room, reserve, free - for_next, spare)
 
     def facts(self) -> dict[int, int]:
         """What the others are told."""

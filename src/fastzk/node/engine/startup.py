@@ -85,7 +85,7 @@ def rejoining_of(config: NodeConfig, world: World, found: Recovered, base: Membe
 
 def writer_of(config: NodeConfig, world: World, log: SegmentLog) -> LogWriter:
     """The log's.  Its files are short on a small disk, which can spare little: behind a snapshot only whole ones go."""
-    share = world.disk.room(str(config.data_dir))[1] // (4 * limits.DISK_RESERVE_PARTS)
+    share = world.disk.room(log.directory)[1] // (4 * limits.DISK_RESERVE_PARTS)
     file_bytes = min(limits.SEGMENT_BYTES_MAX, world.pace.log_bytes, share)
     return LogWriter(log, world.make_appender(log), world.nodes.acks, segment_bytes_max=file_bytes)
 

@@ -8,7 +8,6 @@ reason.  What only a leader knows is told while the node leads.  Labels may hold
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -16,6 +15,8 @@ from fastzk.node.admin.counters import COUNTER, COUNTERS, GAUGE, NEVER, OWN_COUN
 from fastzk.node.admin.four_letter_words import FULL_VERSION, NodeFacts
 from fastzk.node.admin.processes import Usage
 from fastzk.node.admin.zk_config_text import members_of
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.log_directory import rooms
 from fastzk.version import VERSION
 
 KIND = "text/plain; version=0.0.4; charset=utf-8"
@@ -102,9 +103,9 @@ def _state(facts: NodeFacts) -> Iterator[Family]:
 
 def _resources(facts: NodeFacts, usages: Mapping[str, Usage], data_dir: str) -> Iterator[Family]:
     """What the node takes of its machine."""
-    disk = os.statvfs(data_dir)
-    yield _gauge("disk_free_bytes", "room for the data directory", Sample(disk.f_bavail * disk.f_frsize))
-    yield _gauge("disk_bytes", "size of its file system", Sample(disk.f_blocks * disk.f_frsize))
+    free, size = min(rooms(RealDisk(), data_dir), key=lambda room: room[0] / max(room[1], 1))
+    yield _gauge("disk_free_bytes", "room for the data directory, or for its log where that disk is fuller", Sample(free))
+    yield _gauge("disk_bytes", "size of its file system", Sample(size))
     by_process = [(usage, [("process", name)]) for name, usage in usages.items()]
     cpu = [Sample(usage.cpu_s, labels=labels) for usage, labels in by_process]
     yield Family("fastzk_process_cpu_seconds_total", COUNTER, "processor time of each process of the node", cpu)

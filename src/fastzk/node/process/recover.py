@@ -59,9 +59,7 @@ def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
     print(_told(path, state), flush=True)
     if len(state.members.members) > 1:
         print(f"\n{_WARNING}", flush=True)
-    for moved in (f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
-        if not os.path.islink(moved):  # to move a directory is to write its `..`
-            check_writable(moved)
+    _check_movable(path)
     if not is_sure and not _is_confirmed():
         print("Nothing was changed.")
         return 1
@@ -74,6 +72,16 @@ def _recover(path: str, node_id: int, *, is_sure: bool) -> int:
         raise
     print(f"\nNode {state.node_id} is an ensemble of its own now.  What was there is kept in {former}")
     return 0
+
+
+def _check_movable(path: str) -> None:
+    """Raises IdentityError or OSError where it would end half done: to move a directory is to write its `..`."""
+    snapshots = f"{path}/{SNAPSHOTS_NAME}"
+    check_writable(f"{path}/{LOG_NAME}")
+    if os.path.ismount(snapshots):
+        raise IdentityError(f"{snapshots}: is a mount point, and cannot be set aside; put a copy in its place. Nothing was changed")
+    if not os.path.islink(snapshots):
+        check_writable(snapshots)
 
 
 def _told(path: str, state: StoredState) -> str:
@@ -94,6 +102,8 @@ def _told(path: str, state: StoredState) -> str:
         f"    znodes        {counts['znodes']}, of which {counts['ephemerals']} are ephemeral and go",
         f"    sessions      {counts['sessions']}, which all expire",
     ]
+    if os.path.islink(log := f"{path}/{LOG_NAME}"):
+        lines.append(f"    log           in {os.path.realpath(log)}, and set aside there: also for any copy with the same link")
     if state.machine.rules < RULES:
         lines.append("    upgrade       open, and this ends it: no former version can use the directory afterwards, or join")
     if state.lost:

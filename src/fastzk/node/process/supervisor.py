@@ -43,7 +43,9 @@ from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
 from fastzk.state.members import Members
 from fastzk.storage.data_directory import DataDirectory, IdentityError
+from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogDamaged, LogFailed
+from fastzk.storage.log_directory import rooms
 from fastzk.storage.permissions import why_denied
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
@@ -417,8 +419,7 @@ class Supervisor:
     def _has_room(self) -> bool:
         """Whether a start would find some on the disk.  Raises IdentityError when it would not find this node's data."""
         self._directory.check()
-        found = os.statvfs(self._config.data_dir)
-        return found.f_bavail * found.f_frsize >= START_BYTES
+        return all(free >= START_BYTES for free, _ in rooms(RealDisk(), self._directory.path))
 
     def _restart_later(self) -> None:
         pause_s = self._restarts.ask(time.monotonic())

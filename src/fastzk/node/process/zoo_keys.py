@@ -32,7 +32,7 @@ ROWS = (
     Row("dynamicConfigFile", _F, "the server lines are read from there"),
     Row("standaloneEnabled", _F, "where it is `false`, a single server line is an ensemble of one, which can grow"),
     Row("dataDir", _F, "`--data-dir` is `fastzk` in it, `--id` is `myid` in it"),
-    Row("dataLogDir", _N, "log and snapshots are together; `--data-dir` puts both elsewhere"),
+    Row("dataLogDir", _N, "the log is in `log` of the data directory, which may be a link to another disk"),
     Row("clientPort clientPortAddress", _F, "`--zk`; all addresses where none is said"),
     Row("secureClientPort secureClientPortAddress", _F, "`--zk-tls`"),
     Row("peerType", _N, "the server lines say who observes"),
