@@ -125,3 +125,25 @@ def test_a_copy_with_the_same_link_does_not_write_beside_its_node(disk: Path, vo
     with ensemble:
         copy = shutil.copytree(node.data_dir, node.home / "copy", symlinks=True, ignore=shutil.ignore_patterns("run"))
         assert f"{copy}/log: in use by another process" in run(node, *node_command(), "recover", "--yes", "--data-dir", copy).stderr
+
+
+def test_a_volume_that_is_not_mounted_is_not_taken_for_an_empty_log(disk: Path, volume: Path) -> None:
+    """After a power failure: nothing else shows that there were writes behind a snapshot of the last seconds."""
+    ensemble = Ensemble(1, disk, ["--snapshot-entries", "20"])
+    (node,) = ensemble.nodes
+    put_apart(node, volume, "mount")
+    with ensemble:
+        with Client(node.native_host) as client:
+            for _ in range(20):
+                client.set("/", b"")
+            wait_for(lambda: "snapshot at entry" in node.log_tail(), SECONDS, "a snapshot")
+            client.create("/last")
+        node.kill9()
+        node.prefix = []
+        backup = [FASTZK, "backup", node.data_dir, node.home / "backup"]
+        for command in (node.command, backup, [*node_command(), "recover", "--yes", "--data-dir", node.data_dir]):
+            assert "log: was a mount point, and nothing is mounted there now" in run(node, *command).stderr
+        shutil.copytree(volume, node.data_dir / "log", dirs_exist_ok=True)  # who moves it back need do no more
+        ensemble.restart(node)
+        assert names(node) == {"last"}
+        assert not (node.data_dir / "mounted").exists()

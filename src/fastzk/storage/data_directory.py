@@ -28,12 +28,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fastzk._core.apply.machine import RULES
-from fastzk.storage.broken_links import broken_link
 from fastzk.storage.checked import NEW_SUFFIX, CheckedText, TextDamaged, checksum, owner_of, read_file, replace_file
 from fastzk.storage.directory_lock import LOCK_NAME, lock
 from fastzk.storage.disk import Disk, RealDisk
 from fastzk.storage.history import HISTORY_NAME, HistoryFile
 from fastzk.storage.log_directory import LOG_NAME as LOG_NAME
+from fastzk.storage.log_directory import MOUNTED_NAME, absent_volume, note_volume
 from fastzk.storage.permissions import DENIED, check_writable, why_denied
 from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
@@ -51,7 +51,7 @@ FORMER_NAME = re.compile(r"former\.(\d{1,9})")  # what was there then
 _WRITTEN = (VOTE_NAME, IDENTITY_NAME, SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME)
 _BEGINNINGS = {LOCK_NAME, LOG_NAME, *_WRITTEN, *(name + NEW_SUFFIX for name in _WRITTEN), "lost+found"}
 # What is there only after the identity was.
-_LATER = {HISTORY_NAME, SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
+_LATER = {HISTORY_NAME, MOUNTED_NAME, SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
 _LINE = re.compile(rb"(fastzk [23] node (\d{1,9}) uid ([0-9a-f]{16})) check ([0-9a-f]{16})\n")
 _LINE_1 = re.compile(rb"fastzk 1 node (\d{1,9}) of (\d{1,3}(?:,\d{1,3})*) uid ([0-9a-f]{16})\n")
 _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
@@ -95,7 +95,7 @@ class DataDirectory:
         voters: the ids of --peers, none for a node that stands alone; members: what DATA/members is to hold on first use.
 
         Whether what it holds can be read is for storage/recovery.py to say."""
-        _refuse_broken_links(path)
+        _refuse_absent_volumes(path)
         _refuse_strangers(path)
         try:
             held = lock(path)
@@ -105,6 +105,7 @@ class DataDirectory:
             is_new = not _has_identity(path)
             check_writable(f"{path}/{LOG_NAME}")  # or the node would serve, and end when its segment is full
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
+            note_volume(path)
             return cls(path, node_id, identity, held, is_new=is_new)
         except OSError as e:
             held.close()
@@ -132,7 +133,7 @@ def claimed(path: str) -> Iterator[None]:
     """Keeps nodes out of a directory, which is made if need be.  What is made there is its owner's, though root does it.
 
     Raises IdentityError."""
-    _refuse_broken_links(path)
+    _refuse_absent_volumes(path)
     there = contents(path) if os.path.isdir(path) else set()
     user, group = os.geteuid(), os.getegid()
     try:
@@ -396,9 +397,12 @@ _STRANGE = "{}: is neither empty nor a data directory of fastzk: it holds {!r}"
 _CUT_SHORT = "{}: `restore`, `recover` or an import was cut short here; do it again, and it goes on"
 
 
-def _refuse_broken_links(path: str) -> None:
-    if broken := broken_link(f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
-        raise IdentityError(broken)
+def _refuse_absent_volumes(path: str) -> None:
+    try:
+        if absent := absent_volume(path):
+            raise IdentityError(absent)
+    except OSError as error:
+        raise _unusable(path, error) from error
 
 
 def _refuse_strangers(path: str) -> None:

@@ -1,11 +1,16 @@
 """DATA/log, which may be a link to another disk, or a mount point.
 
-Rule: what is not the log's is left alone there, such as the lost+found of a new volume."""
+Rule: what is not the log's is left alone there, such as the lost+found of a new volume.
+Rule: a volume that is away is not a log that is lost.  An empty file, DATA/mounted, says that the last start found one."""
 
-from fastzk.storage.disk import COPY_PREFIX, Disk
+import os
+
+from fastzk.storage.broken_links import broken_link
+from fastzk.storage.disk import COPY_PREFIX, Disk, RealDisk
 from fastzk.storage.segments import FREE_PREFIX, NAME_PREFIX
 
 LOG_NAME = "log"
+MOUNTED_NAME = "mounted"
 _OWN = (NAME_PREFIX, FREE_PREFIX, COPY_PREFIX + NAME_PREFIX)
 
 
@@ -20,3 +25,30 @@ def rooms(disk: Disk, data_dir: str) -> list[tuple[int, int]]:
         return [disk.room(data_dir), disk.room(f"{data_dir}/{LOG_NAME}")]
     except FileNotFoundError:
         return [disk.room(data_dir)]
+
+
+def absent_volume(data_dir: str) -> str:
+    """A message if log or snapshots are on one that is not mounted; else empty.  Raises OSError."""
+    disk, log, note = RealDisk(), f"{data_dir}/{LOG_NAME}", f"{data_dir}/{MOUNTED_NAME}"
+    if broken := broken_link(log, f"{data_dir}/snapshots"):
+        return broken
+    if os.path.isdir(log) and disk.exists(note) and not _is_mounted(log) and not log_files(disk, log):
+        return f"{log}: was a mount point, and nothing is mounted there now; mount it, or remove {note} if it is lost"
+    return ""
+
+
+def note_volume(data_dir: str) -> None:
+    """Writes down whether the log is a mount point.  Raises OSError."""
+    disk, note = RealDisk(), f"{data_dir}/{MOUNTED_NAME}"
+    is_mounted = _is_mounted(f"{data_dir}/{LOG_NAME}")
+    if is_mounted == disk.exists(note):
+        return
+    if is_mounted:
+        disk.open(note, create=True).close()
+    else:
+        disk.remove(note)
+    disk.sync_dir(data_dir)
+
+
+def _is_mounted(log: str) -> bool:
+    return os.path.ismount(os.path.realpath(log))

@@ -26,13 +26,13 @@ from fastzk._core.snapshot.write import SnapshotEncoder
 from fastzk._core.tree.namespace import format_tree
 from fastzk.raft.messages import Payload
 from fastzk.state.members import NOWHERE, Member, Members, MembersError
-from fastzk.storage.broken_links import broken_link
 from fastzk.storage.checked import CheckedText, TextDamaged
 from fastzk.storage.data_directory import IDENTITY_NAME, LOG_NAME, MEMBERS_NAME, SNAPSHOTS_NAME, IdentityError, whose
 from fastzk.storage.directory_lock import is_in_use
 from fastzk.storage.disk import Disk, File, RealDisk, RealFile
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
+from fastzk.storage.log_directory import absent_volume
 from fastzk.storage.segments import End, LogDamaged, examine, examine_from, segment_names
 from fastzk.storage.shm import create_shared, map_shared
 from fastzk.storage.snapshot_file import ChunkWriter, SnapshotDamaged, SnapshotMeta, header_checksum
@@ -107,8 +107,8 @@ def read_state(path: str, *, is_salvage: bool = False, served_zxid: int = 0) -> 
 
     is_salvage: of a damaged log its right beginning will do, and `damage` says what ends it.
     served_zxid: what its node has applied, which the disks of others may have made committed."""
-    if broken := broken_link(f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
-        raise StateDamaged(broken)
+    if absent := absent_volume(path):
+        raise StateDamaged(absent)
     if not os.path.isdir(path):
         file = RealFile(path, os.O_RDONLY)
         try:
