@@ -119,6 +119,16 @@ def test_a_node_that_is_restored_alone_decides_at_once(old: Path, tmp_path: Path
     assert b"server." not in answer(read_state(str(tmp_path / "new")).arena, OpCode.GET_DATA, b"/zookeeper/config")[2]
 
 
+def test_who_reads_a_snapshot_without_its_log_is_warned(old: Path, tmp_path: Path) -> None:
+    restore_into(str(path := tmp_path / "new"), NODE_ID, read_state(str(old)), ALONE, NOW_S)
+    started(path, NODE_ID, ALONE)
+    assert not read_state(str(path)).warnings()
+    (segment,) = (path / "log").iterdir()
+    segment.unlink()
+    (warning,) = read_state(str(path)).warnings()
+    assert "log: is empty" in warning
+
+
 def test_epochs_go_on_above_all_that_came_of_the_old_history() -> None:
     assert epoch_above(7, NOW_S) == 30_000_000
     assert epoch_above(epoch_above(7, NOW_S), NOW_S) > epoch_above(7, NOW_S)

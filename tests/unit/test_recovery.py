@@ -376,7 +376,7 @@ def test_a_log_that_ends_before_the_snapshot_begins_anew_behind_it() -> None:
     assert found.log.end == made.ends[-1]
     for path in reversed(segments(made)):
         made.disk.remove(path)
-    whole_with_note(made, "", made.ends[-1].last_index)
+    assert made.recover().soundness.state is SoundState.REJOINING, "nobody can tell that the new segment held nothing"
 
 
 def test_a_log_of_other_entries_than_the_snapshots_begins_anew_behind_it() -> None:
@@ -516,6 +516,19 @@ def test_a_log_that_is_given_up_takes_no_file_of_others_along(has_snapshot: bool
         made.disk.put(path, b"")
     assert not len(made.recover().log.blocks)
     assert others < set(made.disk.paths())
+
+
+@pytest.mark.parametrize("how", [SimulatedDisk.remove, SimulatedDisk.empty])
+def test_an_emptied_log_is_a_loss_though_a_snapshot_holds_all_that_was_noted_as_committed(how: Callable[..., None]) -> None:
+    """As when somebody makes room on the disk of a node that has crashed: the note is some seconds behind."""
+    made = with_snapshots(make_directory(BATCHES), sum(BATCHES) - 2)
+    first, *others = segments(made)
+    for path in others:
+        made.disk.remove(path)
+    how(made.disk, first)
+    with pytest.raises(RecoveryRefused, match="is empty, though this node has been in use"):
+        made.recover(has_others=False)
+    assert made.recover().soundness.state is SoundState.REJOINING
 
 
 def test_a_failed_operation_of_the_recovery_ends_it() -> None:

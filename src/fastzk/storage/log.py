@@ -22,6 +22,7 @@ from fastzk.raft.membership import Membership
 from fastzk.raft.messages import Payload, Range
 from fastzk.storage._appender import Appender
 from fastzk.storage.disk import Disk
+from fastzk.storage.log_directory import ANEW_NAME, set_note
 from fastzk.storage.log_thread import AppenderLike, LogFailed
 from fastzk.storage.open_segments import OpenSegments
 from fastzk.storage.segments import (
@@ -471,6 +472,8 @@ class LogWriter:
                 if item is not None and item.begins_segment:
                     log.segments.append(item.end.last_index + 1)
                     log.files.keep(log.segments)
+                if item is not None and item.is_restart:
+                    set_note(log.disk, log.directory, ANEW_NAME, is_so=False)
                 continue
             assert isinstance(item, BlockInfo), f"{item} was reported with a place"
             segment, offset = place
@@ -547,6 +550,7 @@ class LogWriter:
 
     def _hand_over_restart(self, cut: _Cut) -> None:
         log = self.log
+        set_note(log.disk, log.directory, ANEW_NAME, is_so=True)
         log.close()
         removed = (log.unread + log.segments)[::-1]
         log.unread.clear()

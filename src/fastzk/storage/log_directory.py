@@ -11,6 +11,7 @@ from fastzk.storage.segments import FREE_PREFIX, NAME_PREFIX
 
 LOG_NAME = "log"
 MOUNTED_NAME = "mounted"
+ANEW_NAME = "anew"  # an empty file in it: the log is being begun behind a snapshot, and may have no segment
 _OWN = (NAME_PREFIX, FREE_PREFIX, COPY_PREFIX + NAME_PREFIX)
 
 
@@ -39,15 +40,19 @@ def absent_volume(data_dir: str) -> str:
 
 def note_volume(data_dir: str) -> None:
     """Writes down whether the log is a mount point.  Raises OSError."""
-    disk, note = RealDisk(), f"{data_dir}/{MOUNTED_NAME}"
-    is_mounted = _is_mounted(f"{data_dir}/{LOG_NAME}")
-    if is_mounted == disk.exists(note):
-        return
-    if is_mounted:
+    set_note(RealDisk(), data_dir, MOUNTED_NAME, is_so=_is_mounted(f"{data_dir}/{LOG_NAME}"))
+
+
+def set_note(disk: Disk, directory: str, name: str, *, is_so: bool) -> None:
+    """Has an empty file be there or not, for certain.  Raises OSError."""
+    note = f"{directory}/{name}"
+    is_there = disk.exists(note)
+    if is_so and not is_there:
         disk.open(note, create=True).close()
-    else:
+    elif is_there and not is_so:
         disk.remove(note)
-    disk.sync_dir(data_dir)
+    if is_so or is_there:
+        disk.sync_dir(directory)
 
 
 def _is_mounted(log: str) -> bool:

@@ -22,7 +22,7 @@ from fastzk.storage.damaged_files import DamagedFiles
 from fastzk.storage.disk import Disk
 from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
-from fastzk.storage.log_directory import LOG_NAME, log_files
+from fastzk.storage.log_directory import ANEW_NAME, LOG_NAME, log_files, set_note
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
 from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, examine_from, segment_names, sorted_out
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
@@ -277,7 +277,7 @@ class _Recovery:
             if reach < floor:
                 reason = f"ends at entry {reach}, though entry {floor} was committed and stored here"
                 self.losses.append(LogDamaged(self.log_path, 0, reason))
-            elif reach == 0 and self.history:
+            elif self.history and (reach == 0 or self._is_emptied()):
                 self.losses.append(LogDamaged(self.log_path, 0, "is empty, though this node has been in use"))
             elif self.soundness and self.soundness.state is SoundState.NEW and reach > self.soundness.base_index:
                 reason = "says that the node is new, though it has a log: it was stopped as its ensemble began, or is an old copy"
@@ -288,6 +288,11 @@ class _Recovery:
             self._lose_vote(VoteDamaged(self.vote_file.path, reason, self.epoch))
         if self.is_vote_lost:
             self.epoch = max(self.epoch, epoch)
+
+    def _is_emptied(self) -> bool:
+        """Whether there is no segment, where there was one.  Entries behind a snapshot of the last seconds are noted nowhere."""
+        is_restored = self.soundness is not None and self.soundness.state is SoundState.NEW
+        return not (self.found.segments or is_restored or self.disk.exists(f"{self.log_path}/{ANEW_NAME}"))
 
     # --- doing
 
@@ -304,6 +309,8 @@ class _Recovery:
         self.disk.sync_dir(self.directory)
         if self.snapshots is not None:
             self.disk.sync_dir(self.snapshots.directory)
+        if self.restart is not None and not self.losses:
+            set_note(self.disk, self.log_path, ANEW_NAME, is_so=True)
         soundness = self._confess(nonce)
         for path in dict.fromkeys([*self._strays(), *self.aside]):
             self._set_aside(path)
@@ -316,6 +323,7 @@ class _Recovery:
             remove_all(self.disk, self.log_path)
             if self.restart is not None:
                 restart_behind(self.disk, self.log_path, self.restart)
+        set_note(self.disk, self.log_path, ANEW_NAME, is_so=False)
         is_as_found = not self.is_log_dropped and self.found.damage is None
         log = SegmentLog.adopt(self.disk, self.log_path, self.found) if is_as_found else SegmentLog.open(self.disk, self.log_path)
         if log.cut is not None:

@@ -285,6 +285,8 @@ def _apply_log(state: StoredState, disk: Disk, log_path: str, reach: int | None)
         return
     names, following = segment_names(disk, log_path), state.end.last_index + 1
     found = examine_from(disk, log_path, names, following)
+    if not found.segments and not state.doubt:
+        state.doubt = f"{log_path}: is empty, so if a node has run here the writes behind its newest snapshot are missing"
     start = found.start.last_index
     if start >= following:
         reason = f"the log begins behind entry {start}, and no right snapshot holds what is before"
