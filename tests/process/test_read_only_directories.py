@@ -50,12 +50,14 @@ def refusal(*command: str | Path) -> str:
     return done.stderr
 
 
-def test_a_node_that_could_make_no_next_segment_does_not_start(node: Node) -> None:
+def test_a_node_that_could_make_no_segment_or_socket_does_not_start(node: Node) -> None:
     assert node.stop() == 0
-    advice = closed(node.data_dir / "log")
-    node.start()
-    assert node.wait_end() == 2
-    assert advice in node.log_tail()
+    for name in ("log", "run"):
+        advice = closed(node.data_dir / name)
+        node.start()
+        assert node.wait_end() == 2
+        assert f"{advice}, or `chmod -R u+rwX` for all of the node's files" in node.log_tail()
+        (node.data_dir / name).chmod(0o700)
 
 
 def test_recover_changes_nothing(node: Node) -> None:

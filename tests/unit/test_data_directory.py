@@ -298,7 +298,8 @@ def test_a_file_of_somebody_else_is_told_with_its_owner(tmp_path: Path, monkeypa
     assert whose_file(str(tmp_path)) == whose_file(None) == ""
     owner = pwd.getpwuid(os.geteuid()).pw_name
     monkeypatch.setattr(os, "geteuid", lambda: 54321)
-    for path in (tmp_path, tmp_path / "to be made"):
+    (link := tmp_path / "link").symlink_to(".")  # which `chown -R` does not follow
+    for path in (tmp_path, tmp_path / "to be made", link):
         assert whose_file(str(path)).startswith(f": {tmp_path} belongs to {owner}, and this runs as user 54321")
 
 

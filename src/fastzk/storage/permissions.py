@@ -25,19 +25,23 @@ def check_writable(directory: str) -> None:
 
 def why_denied(error: Exception) -> str:
     """Of a node's file; empty for an error of another kind."""
-    return (whose_file(error.filename) or mode_advice(error)) if isinstance(error, PermissionError) else ""
+    if not isinstance(error, PermissionError):
+        return ""
+    advice = mode_advice(error)
+    return whose_file(error.filename) or (advice and f"{advice}, or `chmod -R u+rwX` for all of the node's files")
 
 
 def whose_file(path: object) -> str:
     """Who owns it, or where it is to be made, if that is somebody else."""
     for each, status in islice(_upwards(path), 1):
         if status.st_uid != (user := os.geteuid()):
-            return f": {each} belongs to {user_name(status.st_uid)}, and this runs as user {user_name(user)}; see `chown -R`"
+            real = each.resolve()  # `chown -R` follows no link
+            return f": {real} belongs to {user_name(status.st_uid)}, and this runs as user {user_name(user)}; see `chown -R`"
     return ""
 
 
 def mode_advice(error: OSError) -> str:
-    """The chmod for the file, or else the nearest directory above it, if this user has closed that to himself."""
+    """The chmod for the file, or else the nearest directory above it, if that is this user's own and lacks a right."""
     for each, status in _upwards(error.filename if error.errno == errno.EACCES else None):
         needed, letters = (0o700, "rwx") if stat.S_ISDIR(status.st_mode) else (0o600, "rw")
         if status.st_uid == os.geteuid() and status.st_mode & needed != needed:

@@ -268,7 +268,9 @@ class Supervisor:
                 if os.fstat(self._run_fd).st_uid != os.geteuid():
                     raise PermissionError(errno.EPERM, "belongs to another user")
         except OSError as error:
-            raise ConfigError(f"{path}: {error.strerror or error}; it must be a directory of this node's own") from error
+            why = "" if self._run_elsewhere else why_denied(OSError(error.errno, "", path))  # a stranger's is not to be taken over
+            why = why or "; it must be a directory of this node's own"
+            raise ConfigError(f"{path}: {error.strerror or error}{why}") from error
 
     # --- children
 
