@@ -143,7 +143,8 @@ def test_a_volume_that_is_not_mounted_is_not_taken_for_an_empty_log(disk: Path, 
         backup = [FASTZK, "backup", node.data_dir, node.home / "backup"]
         for command in (node.command, backup, [*node_command(), "recover", "--yes", "--data-dir", node.data_dir]):
             assert "log: was a mount point, and nothing is mounted there now" in run(node, *command).stderr
-        shutil.copytree(volume, node.data_dir / "log", dirs_exist_ok=True)  # who moves it back need do no more
+        shutil.copytree(volume, node.data_dir / "log", dirs_exist_ok=True)
+        assert "was a mount point" in run(node, *backup).stderr, "what a mount has covered may be old"
+        (node.data_dir / "mounted").unlink()
         ensemble.restart(node)
         assert names(node) == {"last"}
-        assert not (node.data_dir / "mounted").exists()

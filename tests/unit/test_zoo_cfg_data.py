@@ -41,7 +41,7 @@ def left_by_zookeeper(directory: Path, lines: str = "") -> str:
     return str(directory / "zoo.cfg")
 
 
-@pytest.mark.parametrize("made", ["fastzk", "fastzk/lost+found", "fastzk/log"])
+@pytest.mark.parametrize("made", ["fastzk", "fastzk/lost+found", "fastzk/log", "fastzk/log/lost+found"])
 def test_a_directory_that_is_made_beforehand_is_no_data(tmp_path: Path, made: str) -> None:
     (tmp_path / made).mkdir(parents=True)
     with pytest.raises(ConfigError, match="version-2: holds ZooKeeper's data"):

@@ -30,11 +30,11 @@ def rooms(disk: Disk, data_dir: str) -> list[tuple[int, int]]:
 
 def absent_volume(data_dir: str) -> str:
     """A message if log or snapshots are on one that is not mounted; else empty.  Raises OSError."""
-    disk, log, note = RealDisk(), f"{data_dir}/{LOG_NAME}", f"{data_dir}/{MOUNTED_NAME}"
+    log, note = f"{data_dir}/{LOG_NAME}", f"{data_dir}/{MOUNTED_NAME}"
     if broken := broken_link(log, f"{data_dir}/snapshots"):
         return broken
-    if os.path.isdir(log) and disk.exists(note) and not _is_mounted(log) and not log_files(disk, log):
-        return f"{log}: was a mount point, and nothing is mounted there now; mount it, or remove {note} if it is lost"
+    if os.path.isdir(log) and RealDisk().exists(note) and not _is_mounted(log):  # what a mount has covered may be an old log
+        return f"{log}: was a mount point, and nothing is mounted there now; mount it, or remove {note} if the log is moved or lost"
     return ""
 
 

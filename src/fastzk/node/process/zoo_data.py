@@ -35,7 +35,7 @@ def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
     if broken := broken_link(own, own / "log", own / "snapshots"):
         return [Remark(Fate.REFUSED, broken)]
     try:
-        ours = _times(own, "vote") + _times(own / "log", "") + _times(own / "snapshots", "")
+        ours = _times(own, "vote") + _times(own / "log", "log.") + _times(own / "snapshots", "snapshot.")
     except OSError:  # who opens the directory says why, and what to do
         return []
     takes_over = (
