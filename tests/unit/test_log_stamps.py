@@ -128,15 +128,17 @@ def test_batches_that_are_written_in_pieces_are_read_back_from_new_files_and_fro
     random, log = Random(2), SegmentLog.open(RealDisk(), str(tmp_path))
     writer = LogWriter(log, segment_bytes_max=6 << 20)
     writer.reuse_files()
-    for _ in range(14):
+    in_old_files = []
+    while len(in_old_files) < 14 or sum(in_old_files) < 3:  # a pause lets zeros be made ready, which go before an old file
+        assert len(in_old_files) < 100, "no file is written over"
         written = next_range(writer.queued_end.copy(), random.randbytes(random.randint(90_000, 110_000)), random.randint(9, 25))
         writer.append([written])
         writer.remove_before(log.last_index)
         wait_for(lambda: writer.take_done() and not writer.in_flight_count, 20, "the block to be on the disk")
         found = scan(RealDisk(), str(tmp_path))
         assert (found.cut, found.end) == (None, writer.queued_end)
-    with closing(open_segment(RealDisk(), log.path(log.segments[-1]))) as last:
-        assert last.former_stamp
+        with closing(open_segment(RealDisk(), log.path(log.segments[-1]))) as last:
+            in_old_files.append(last.former_stamp != 0)
     writer.close()
 
 
