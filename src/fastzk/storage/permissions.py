@@ -1,4 +1,4 @@
-"""Why a file is denied, for the end of a message: the owner or the mode that is in the way."""
+"""Whether a directory takes files; and why one is denied, for the end of a message: the owner or the mode that is in the way."""
 
 import errno
 import os
