@@ -5,6 +5,7 @@ written directly; all else holds for any."""
 
 import mmap
 import select
+import shutil
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -17,8 +18,8 @@ import pytest
 
 from fastzk.raft.messages import Range
 from fastzk.storage._pages import resident
-from fastzk.storage._stamps import place_of
-from fastzk.storage.disk import RealDisk
+from fastzk.storage._stamps import offset_of, place_of
+from fastzk.storage.disk import BLOCK_BYTES, RealDisk
 from fastzk.storage.log import LogWriter, SegmentLog
 from fastzk.storage.segments import BLOCK_HEAD, MARK_SIZE, scan
 from fastzk.testing.ensemble import file_system_of, wait_for
@@ -33,10 +34,10 @@ ENTRY_HEAD = 48
 class Log:
     """One that is being written, and what it was given."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, segment_bytes: int = SEGMENT) -> None:
         self.directory = directory
         self.log = SegmentLog.open(RealDisk(), str(directory))
-        self.writer = LogWriter(self.log, segment_bytes_max=SEGMENT)
+        self.writer = LogWriter(self.log, segment_bytes_max=segment_bytes)
         self.writer.reuse_files()
         self.end = self.log.end.copy()
         self.ranges: list[Range] = []
@@ -72,15 +73,25 @@ class Log:
         ):
             return resident(page) > 0
 
+    def has_reserved(self) -> bool:
+        """Whether a file has blocks far behind its end."""
+        files = map(Path.stat, self.directory.glob("log.*"))
+        return any(file.st_blocks * BLOCK_BYTES > file.st_size + (1 << 20) for file in files)
+
     def check(self) -> None:
         found = scan(RealDisk(), str(self.directory))
         assert (found.end, found.cut) == (self.end, None)
 
 
 @pytest.fixture
-def log(disk: Path) -> Iterator[Log]:
-    with TemporaryDirectory(dir=disk) as directory:
-        yield Log(Path(directory))
+def directory(disk: Path) -> Iterator[Path]:
+    with TemporaryDirectory(dir=disk) as made:
+        yield Path(made)
+
+
+@pytest.fixture
+def log(directory: Path) -> Log:
+    return Log(directory)
 
 
 def test_many_writes_go_past_the_cache_and_large_ones_do_not(log: Log) -> None:
@@ -133,3 +144,39 @@ def test_each_block_is_read_back_while_another_reader_keeps_the_end_in_the_cache
         copying.result()
     log.writer.close()
     log.check()
+
+
+def test_each_segment_under_load_has_its_blocks_at_once_and_gives_back_what_it_has_not_used(directory: Path) -> None:
+    log = Log(directory, 2 * SEGMENT)
+    for count in (1, 2):
+        while len(log.log.segments) < count:
+            log.load()
+        if file_system_of(directory) == "ext4":
+            assert max(directory.glob("log.*")).stat().st_blocks * BLOCK_BYTES >= 2 * SEGMENT
+        log.check()
+    log.writer.close()
+    assert not log.has_reserved()
+    log.check()
+
+
+def test_blocks_are_given_back_though_the_records_end_where_the_file_does(directory: Path) -> None:
+    log = Log(directory, 2 * SEGMENT)
+    log.load()
+    log.writer.save_room(True)  # no zeros are made ready in a pause
+    length = Path(log.log.path(1)).stat().st_size
+    log.append(next_range(log.end, bytes(offset_of(length) - log.end_of(-1) - MARK_SIZE - BLOCK_HEAD - ENTRY_HEAD)))
+    assert place_of(log.end_of(-1)) == length
+    log.writer.close()
+    assert not log.has_reserved()
+
+
+@pytest.mark.parametrize("why", ["told so", "little is free"])
+def test_a_disk_that_is_short_of_room_keeps_its_blocks(directory: Path, why: str) -> None:
+    log = Log(directory, 1 << 30)
+    if why == "told so":
+        log.writer.save_room(True)
+    else:
+        log.writer.keep_free(max(shutil.disk_usage(directory).free - (2 << 30), 0))
+    log.load()
+    assert not log.has_reserved()
+    log.writer.close()

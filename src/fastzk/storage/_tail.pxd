@@ -48,6 +48,7 @@ ctypedef struct tail_t:
     uint64_t offset             # where the next mark goes, as records count; everything before is synced
     uint64_t file_size          # from tail_place(offset) to here: what reads as zeros
     uint64_t written_to         # from there to here: what was written once, and not only set aside
+    bint is_reserved            # the file may have blocks behind its end, which a cut gives back
     uint64_t appended           # bytes, since the start
     ahead_t ahead               # files for the next segments: of zeros,
     free_files_t free_files     # and of former segments

@@ -36,6 +36,7 @@ cdef extern from "<fcntl.h>" nogil:
     enum:
         AT_FDCWD
         AT_SYMLINK_FOLLOW
+        FALLOC_FL_KEEP_SIZE
         O_CLOEXEC
         O_CREAT
         O_DIRECTORY
@@ -150,6 +151,7 @@ cdef void tail_leave(tail_t *tail) noexcept nogil:
     if tail.fd >= 0:
         c_close(tail.fd)
     tail.fd = -1
+    tail.is_reserved = False
 
 
 cdef int tail_find_directory(tail_t *tail, const char *directory) noexcept nogil:
@@ -189,6 +191,8 @@ cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) n
         return -1
     is_direct = direct_pays(&tail.direct, end.last_index - tail.end.last_index, now_ns()) and tail.stamp != 0
     if after > tail.file_size and (is_direct or size >= SMALL_BATCH) and max(after, <uint64_t>ROOM_AHEAD) < tail.segment_bytes_max:
+        if is_direct and not tail.is_reserved:
+            reserve(tail)
         if set_aside(tail, min(after + ROOM_AHEAD, tail.segment_bytes_max)) != 0:
             return -1
     if is_direct and after <= tail.file_size // ALIGNMENT * ALIGNMENT:
@@ -307,6 +311,13 @@ cdef uint64_t free_bytes(const tail_t *tail) noexcept nogil:
     if fstatvfs(tail.directory_fd, &found) != 0:
         return ~<uint64_t>0
     return <uint64_t>found.f_bavail * found.f_frsize
+
+
+cdef void reserve(tail_t *tail) noexcept nogil:
+    """Asks for the rest of the segment's blocks at once, where the disk has much room.  Without them it is only slower."""
+    if not tail.is_thrifty and free_bytes(tail) >= tail.kept_free + FREE_TO_MAKE * tail.segment_bytes_max:
+        tail.is_reserved = True         # a failure may leave some, too
+        fallocate(tail.fd, FALLOC_FL_KEEP_SIZE, <int64_t>tail.file_size, <int64_t>(tail.segment_bytes_max - tail.file_size))
 
 
 cdef int set_aside(tail_t *tail, uint64_t size) noexcept nogil:
@@ -576,7 +587,7 @@ cdef int named_ahead(tail_t *tail, const char *name) noexcept nogil:
 
 cdef int end_file(tail_t *tail) noexcept nogil:
     """Ends the last segment exactly where its last batch ends, and closes it."""
-    if tail.file_size > tail_place(tail, tail.offset) and cut_file(tail) != 0:
+    if (tail.is_reserved or tail.file_size > tail_place(tail, tail.offset)) and cut_file(tail) != 0:
         return -1
     tail_leave(tail)
     return 0

@@ -305,7 +305,7 @@ int ftruncate(int fd, off_t size) { return cut_file(fd, size); }
 
 int fallocate(int fd, int mode, off_t offset, off_t size) {
     struct stat found;
-    if (is_watched(fd, &found)) {
+    if (mode != FALLOC_FL_KEEP_SIZE && is_watched(fd, &found)) { /* that one changes neither a byte nor the length */
         pthread_mutex_lock(&lock);
         note_bytes(WRITE, fd, &found, offset, size);
         pthread_mutex_unlock(&lock);
