@@ -26,6 +26,7 @@ from fastzk._core.codes cimport (
     OPERATION_WRITE,
     operation_kind,
 )
+from fastzk._core.memory.arena cimport prefetch_onward
 from fastzk._core.memory.layout cimport (
     BLOCK_ENTRIES,
     BLOCK_MAGIC,
@@ -87,6 +88,7 @@ cdef int64_t entries_walk(const char *at, size_t size) noexcept nogil:
     cdef const entry_t *entry
     cdef int64_t count = 0
     while at < end:
+        prefetch_onward(at)
         entry = entry_see(at, end)
         if entry is NULL:
             return -1

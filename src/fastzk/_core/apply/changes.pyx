@@ -76,17 +76,19 @@ cdef void change_delete(arena_t *a, outbox_t *out, const moment_t *now, ref_t re
     quota_after_delete(a, path, path_size, bytes)
 
 
-cdef void announce(arena_t *a, outbox_t *out, int event, const moment_t *now, const znode_t *znode) noexcept nogil:
+cdef inline void announce(arena_t *a, outbox_t *out, int event, const moment_t *now, const znode_t *znode) noexcept nogil:
     """Tells of a change of the znode, and of its parent's children when it came or goes."""
-    cdef const znode_t *parent
-    cdef const char *vector
-    cdef uint32_t size = 0
     cdef int count = out.watching_count
     if count < out.count and quota_is_concerned(a, znode.path, znode.path_size) and quota_is_limits(znode.path, znode.path_size):
         count = out.count                           # every worker keeps the limits of requests
-    if count == 0:
-        return
-    vector = guard_of(a, znode.acl, &size)
+    if count:
+        announce_to(a, out, count, event, now, znode)
+
+
+cdef void announce_to(arena_t *a, outbox_t *out, int count, int event, const moment_t *now, const znode_t *znode) noexcept nogil:
+    cdef const znode_t *parent
+    cdef uint32_t size = 0
+    cdef const char *vector = guard_of(a, znode.acl, &size)
     outbox_change(out, count, event, now.zxid, znode.path, znode.path_size, vector, size)
     if event != EVENT_DATA_CHANGED:
         parent = <const znode_t *>arena_own(a, znode.parent)

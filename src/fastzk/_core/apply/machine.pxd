@@ -59,8 +59,8 @@ cdef class Machine:
     cdef void set_watching(self, const entry_t *entry) noexcept nogil
 
     # Applies one entry.  Gives the operation's error code (0 is OK), or ENTRY_IGNORED.
-    cdef int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil
-    cdef int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
+    cdef inline int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil
+    cdef inline int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef int apply_whole(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef int apply_once(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef int apply_rejoin(self, arena_t *a, const entry_t *entry, const moment_t *now) noexcept nogil

@@ -203,7 +203,7 @@ cdef class Machine:
         self.applied_checksum = head.checksum
         assert self.rules <= RULES_KNOWN, f"this version is too old: from {self.applied_zxid:#x} on rules {self.rules} hold"
 
-    cdef int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil:
+    cdef inline int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil:
         cdef arena_t *a = &self.arena.arena
         cdef const session_t *session
         cdef ref_t ref
@@ -242,7 +242,7 @@ cdef class Machine:
             return self.apply_whole(a, ref, entry, now)
         return self.apply_write(a, ref, entry, now)
 
-    cdef int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
+    cdef inline int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
         if see_session(a, session).results and entry.cxid > 0:
             return self.apply_once(a, session, entry, now)
         return write_apply(a, &self.out, &self.scratch, session, entry, now)

@@ -8,10 +8,10 @@ A single write is judged before arena_write_begin; the operations of a multi are
 write, so that each sees what those before it did."""
 
 from fastzk._core.tree.acl cimport caller_t
-from fastzk._core.memory.arena cimport arena_t
+from fastzk._core.memory.arena cimport arena_change, arena_t, arena_write_end
 from fastzk._core.apply.worker_messages cimport outbox_t
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_t
-from fastzk._core.memory.layout cimport NULL_DATA, buffer_t, entry_t, ref_t
+from fastzk._core.memory.layout cimport NULL_DATA, buffer_t, entry_t, ref_t, session_t
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 
 
@@ -61,6 +61,13 @@ cdef inline void data_take(jute_t *r, operation_t *o, const scratch_t *scratch) 
     o.data_size = NULL_DATA if o.data is NULL else <uint32_t>size
 
 
+cdef inline void write_end(arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
+    """Ends the arena's write, with the session's number moved on."""
+    cdef session_t *changed = <session_t *>arena_change(a, session, sizeof(session_t))
+    changed.last_serial = entry.serial
+    arena_write_end(a, now.zxid, now.index, now.time_ms)
+
+
 # The stages of one operation: of creates, delete 2, setData 5, setACL 7, check 13.  o.op is set by the caller.
 cdef void operation_take(jute_t *r, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil
 cdef int operation_judge(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil
@@ -70,9 +77,11 @@ cdef int operation_perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t 
 # All stages, and the end, of a write that is one operation.
 cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
                          const moment_t *now) noexcept nogil
+# The same of a setData, the most frequent one: its stages in one function, which hand on in registers.
+cdef int set_data_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
+                        const moment_t *now) noexcept nogil
 
-# The ends of a write: the arena's, with the session's number moved on; a failure's as a whole; the result with this body.
-cdef void write_end(arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
+# The other ends of a write: a failure's as a whole; the result with this body.
 cdef int write_fail(arena_t *a, outbox_t *out, ref_t session, const entry_t *entry, const moment_t *now,
                     int err) noexcept nogil
 # An entry that changes nothing but how far we are; an error is told.

@@ -15,7 +15,7 @@ Errors, in ZooKeeper's order (PrepRequestProcessor); the creates have theirs in 
 
 from fastzk._core.tree.acl cimport acl_permits, acl_take
 from fastzk._core.tree.acl_table cimport acl_intern, acl_see
-from fastzk._core.memory.arena cimport arena_change, arena_own, arena_use_reserve, arena_write_begin, arena_write_end
+from fastzk._core.memory.arena cimport arena_own, arena_use_reserve, arena_write_begin, arena_write_end
 from fastzk._core.apply.changes cimport change_data, change_delete
 from fastzk._core.codes cimport (
     ERR_BAD_ARGUMENTS,
@@ -36,7 +36,7 @@ from fastzk._core.codes cimport (
 from fastzk._core.apply.creates cimport create_is, create_judge, create_perform, create_take
 from fastzk._core.apply.worker_messages cimport outbox_answer, outbox_of, outbox_result
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over
-from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_clear, session_t, znode_t
+from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_clear, znode_t
 from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent_size
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
 from fastzk._core.apply.late_entries cimport past_rules
@@ -71,6 +71,29 @@ cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t se
         outbox_result(out, entry, now.zxid, err)
     elif reply is not NULL:
         write_answer(out, entry, now, reply)
+    return err
+
+
+cdef int set_data_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
+                        const moment_t *now) noexcept nogil:
+    cdef jute_t r = jute_over(entry.body, entry.body_size)
+    cdef caller_t who = session_caller(a, session)
+    cdef buffer_t *items = outbox_of(out, entry)
+    cdef operation_t o
+    cdef int err
+    o.path = jute_bytes(&r, &o.path_size)
+    data_take(&r, &o, scratch)
+    o.version = jute_int(&r)
+    err = ERR_MARSHALLING if r.failed else judge_set_data(a, &o, scratch, &who)
+    if err:
+        return write_fail(a, out, session, entry, now, err)
+    buffer_clear(&scratch.body)
+    arena_write_begin(a)
+    err = change_data(a, out, now, o.ref, o.hash, o.data, o.data_size, NULL if items is NULL else &scratch.body)
+    FZ_ASSERT(err != ERR_SYSTEM)                    # as in operation_perform()
+    write_end(a, session, entry, now)
+    if items is not NULL:
+        outbox_answer(out, entry, now.zxid, err, scratch.body.data, scratch.body.size)
     return err
 
 
@@ -154,7 +177,7 @@ cdef bint is_own(const char *path, int32_t size) noexcept nogil:
     return size == 17 and memcmp(path, b"/zookeeper/config", 17) == 0
 
 
-cdef int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
+cdef inline int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
     cdef const znode_t *znode
     cdef int64_t before
     cdef int err = find_permitted(a, o, scratch.likely, PERM_WRITE, who)
@@ -215,12 +238,6 @@ cdef inline int find_permitted(arena_t *a, operation_t *o, ref_t likely, int32_t
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, perm, who):
         return ERR_NO_AUTH
     return ERR_OK if perm == PERM_READ or quota_may_change(a, o.path, <uint32_t>o.path_size, who) else ERR_NO_AUTH
-
-
-cdef void write_end(arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
-    cdef session_t *changed = <session_t *>arena_change(a, session, sizeof(session_t))
-    changed.last_serial = entry.serial
-    arena_write_end(a, now.zxid, now.index, now.time_ms)
 
 
 cdef int pass_by(arena_t *a, outbox_t *out, const entry_t *entry, const moment_t *now, int err) noexcept nogil:

@@ -2,6 +2,7 @@
 
 A buffer may move while an item's body grows, so an open item is known by its place, not by a pointer."""
 
+from fastzk._core.memory.arena cimport prefetch_onward
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT,
     ITEM_CHANGE,
@@ -101,6 +102,7 @@ cdef inline void outbox_answer(outbox_t *out, const entry_t *entry, uint64_t zxi
     cdef item_t *item
     if items is not NULL:
         item = item_whole(items, ITEM_RESULT, zxid, size)
+        prefetch_onward(item)
         item_address(item, entry, err)
         if size:
             memcpy(item.body, body, size)

@@ -130,6 +130,15 @@ cdef inline void *arena_own(arena_t *a, ref_t ref) noexcept nogil:
     return a.base + <uint64_t>ref * GRANULE
 
 
+cdef inline void prefetch_onward(const void *at) noexcept nogil:
+    """For who has come so far in a row of entries or items, and takes one after the other: asks for as much as a usual one has,
+    some entries further on.  The processor by itself stops at each page.  Behind the row's end it is in vain, and harmless."""
+    cdef size_t ahead = <size_t>at + 1536
+    prefetch(<const void *>ahead)
+    prefetch(<const void *>(ahead + 64))
+    prefetch(<const void *>(ahead + 128))
+
+
 cdef inline void arena_write_begin(arena_t *a) noexcept nogil:
     cdef uint64_t sequence = a.header.sequence
     FZ_ASSERT(a.is_writer)

@@ -21,6 +21,7 @@ from fastzk.node.worker.connection cimport (
     connection_shrink)
 from fastzk.node.worker.handshake cimport HANDSHAKE_SIZE_MAX
 from fastzk._core.tree.identities cimport identities_begin
+from fastzk._core.memory.arena cimport prefetch_onward
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_begin, buffer_clear, buffer_consume, buffer_free, buffer_live, buffer_room, mix64, padded8,
     store_be32)
@@ -357,6 +358,7 @@ cdef class Slots:
             entry = <const entry_t *>buffer_begin(&self.unanswered)
             if self.is_unanswered(entry):
                 break
+            prefetch_onward(entry)
             buffer_consume(&self.unanswered, entry.size)
         if buffer_live(&self.unanswered) < min(self.unanswered_compact, self.unanswered_max):
             return
