@@ -22,6 +22,7 @@ from fastzk import Client
 from fastzk.errors import FastzkError
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogFailed, SegmentLog
+from fastzk.storage.syncing import sync_files
 from fastzk.testing.ensemble import Ensemble
 from support.blocks import same
 from support.chaos.volumes import THIN_OPTIONS, make_thin_image, run
@@ -97,6 +98,17 @@ def check_direct_write(pool: Path, volume: Path) -> None:
     assert same(SegmentLog.open(RealDisk(), str(log.directory)).ranges(1), acknowledged)
 
 
+def check_copy(pool: Path, volume: Path) -> None:
+    """What another program has written, and the device refuses, is not read from memory any more."""
+    filler, path, copied = fill(pool), volume / "copied", os.urandom(20 * BIG)
+    path.write_bytes(copied)
+    with contextlib.suppress(OSError):  # a start may end by it
+        sync_files([str(path)])
+    filler.unlink()
+    with contextlib.suppress(OSError):  # some kernels refuse what was lost
+        assert path.read_bytes() != copied
+
+
 def write_until_it_fails(client: Client) -> set[str]:
     """Names of the znodes that were acknowledged."""
     acknowledged: set[str] = set()
@@ -148,6 +160,7 @@ def main(directory: Path) -> int:
     run("sync", "-f", str(volume))
     run("fstrim", str(volume))
     check_room_set_aside(pool, volume)
+    check_copy(pool, volume)
     check_direct_write(pool, volume)
     return 1 if lost else 0
 

@@ -37,6 +37,7 @@ from fastzk.storage.log_directory import MOUNTED_NAME, absent_volume, note_volum
 from fastzk.storage.permissions import DENIED, check_writable, why_denied
 from fastzk.storage.segments import sorted_out
 from fastzk.storage.soundness import SOUNDNESS_NAME, Soundness, SoundnessFile, SoundState
+from fastzk.storage.syncing import sync_files, sync_names
 from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
 FORMAT_VERSION = 2  # of a directory that is made
@@ -52,6 +53,7 @@ _WRITTEN = (VOTE_NAME, IDENTITY_NAME, SOUNDNESS_NAME, MEMBERS_NAME, RULES_NAME)
 _BEGINNINGS = {LOCK_NAME, LOG_NAME, *_WRITTEN, *(name + NEW_SUFFIX for name in _WRITTEN), "lost+found"}
 # What is there only after the identity was.
 _LATER = {HISTORY_NAME, MOUNTED_NAME, SNAPSHOTS_NAME, "damaged", "diverged", "run", "settings"}
+_DATA_FILE = re.compile(r"(log|snapshot)\.[0-9a-f]{16}")
 _LINE = re.compile(rb"(fastzk [23] node (\d{1,9}) uid ([0-9a-f]{16})) check ([0-9a-f]{16})\n")
 _LINE_1 = re.compile(rb"fastzk 1 node (\d{1,9}) of (\d{1,3}(?:,\d{1,3})*) uid ([0-9a-f]{16})\n")
 _VERSION = re.compile(rb"fastzk (\d{1,9}) ")
@@ -104,6 +106,7 @@ class DataDirectory:
         try:
             is_new = not _has_identity(path)
             check_writable(f"{path}/{LOG_NAME}")  # or the node would serve, and end when its segment is full
+            _sync_found(path)
             identity = identify(RealDisk(), path, node_id, voters, members, new_uid())
             note_volume(path)
             return cls(path, node_id, identity, held, is_new=is_new)
@@ -126,6 +129,18 @@ class DataDirectory:
     def close(self) -> None:
         """Gives the directory free."""
         self._held.close()
+
+
+def _sync_found(path: str) -> None:
+    """Z2: it may have been copied here a moment ago.  Not what others keep there, nor what is half written.  Raises OSError."""
+    files = [f"{path}/{name}" for name in (*_WRITTEN, HISTORY_NAME, MOUNTED_NAME, "diverged", "settings")]
+    directories = []
+    for directory in (f"{path}/{LOG_NAME}", f"{path}/{SNAPSHOTS_NAME}"):
+        with suppress(FileNotFoundError, NotADirectoryError, PermissionError):  # who reads it says so
+            files += [f"{directory}/{name}" for name in os.listdir(directory) if _DATA_FILE.fullmatch(name)]
+            directories.append(directory)
+    sync_files(files)
+    sync_names(*directories, path)
 
 
 @contextmanager

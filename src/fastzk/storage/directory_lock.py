@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 
 from fastzk.storage.disk import DIRECTORY_MODE, FILE_MODE, RealDisk
 from fastzk.storage.log_directory import LOG_NAME
+from fastzk.storage.syncing import sync_names
 
 LOCK_NAME = "lock"
 # Who only asks whether a directory is in use holds a lock for a moment; a node that was killed until the kernel has taken back
@@ -32,6 +33,7 @@ def lock(path: str) -> ExitStack:
         os.makedirs(parent, exist_ok=True)
         os.mkdir(path, DIRECTORY_MODE)
         RealDisk().sync_dir(parent)
+        sync_names(os.path.dirname(parent))
     with ExitStack() as held:
         if not _take(held, f"{path}/{LOCK_NAME}", os.O_RDWR | os.O_CREAT, fcntl.LOCK_EX, _TRIES):
             raise OSError(errno.ENOLCK, _UNLOCKED)

@@ -8,7 +8,7 @@ Rules every Disk keeps:
     sync ends the process: what a failed sync left behind is unknown, and asking again would hide it.
   * What a process before this one wrote may stand in the kernel's memory and never have reached the disk.  A file is settled
     before anything rests on what is read of it, unless its name proves it: a file that is written under another name and
-    renamed once its sync has succeeded.
+    renamed once its sync has succeeded.  Of a copy a name proves nothing, so who claims a directory syncs all (syncing.py).
 """
 
 import contextlib
