@@ -65,9 +65,6 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
             writer = SteadyFile if is_regular else BufferedWriter
             with writer(FileIO(whole.fileno(), "w", closefd=False)) as target:
                 write_state(state := read_newest(data_dir), target)
-                target.flush()
-                if is_regular:
-                    os.fsync(target.fileno())
     znodes, zxid, time_ms = state.machine.counts["znodes"], state.end.last_zxid, state.end.last_time_ms
     text = f"{znodes} znodes as of zxid {zxid:#x}, last written to {_time(time_ms)}"
     if is_stream:

@@ -22,6 +22,7 @@ import click
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.cli.files import replacing
 from fastzk.node.security.certificates import subject_name
+from fastzk.storage.syncing import sync
 from fastzk.text_files import password_bytes_of
 
 if TYPE_CHECKING:
@@ -173,6 +174,8 @@ class _Pair:
             try:
                 with open(descriptor, "w", encoding="ascii") as file:
                     file.write(self._library.key_text(self.key, self._password()))
+                    file.flush()
+                    sync(descriptor)  # its name is synced with the certificate's
             except BaseException:
                 key.unlink()  # half a key would have to be removed by hand
                 raise

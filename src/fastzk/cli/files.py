@@ -7,12 +7,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
+from fastzk.storage.syncing import sync, sync_names
+
 
 @contextmanager
 def replacing(path: Path) -> Iterator[IO[str]]:
     """A file to write, which takes the place of the one at a path when all went well; else that one stays as it is.
 
-    It is its owner's alone (mode 0600), whatever the one before was.  A pipe or a device is written itself.  Raises OSError."""
+    It is its owner's alone (mode 0600), whatever the one before was, and on the disk when this ends.  A pipe or a device is written
+    itself.  Raises OSError."""
     if path.exists() and not path.is_file():
         with path.open("w", encoding="utf-8") as file:
             yield file
@@ -22,7 +25,10 @@ def replacing(path: Path) -> Iterator[IO[str]]:
     try:
         with open(new, "x", encoding="utf-8", opener=_for_owner) as file:
             yield file
+            file.flush()
+            sync(file.fileno())
         new.replace(path)
+        sync_names(path.parent)
     except OSError as error:
         is_full = error.filename is None and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
         if is_full or error.filename == str(new):

@@ -29,6 +29,7 @@ from typing import IO
 
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.steady_file import SteadyFile
+from fastzk.storage.syncing import sync_names
 from fastzk.zookeeper._snapshot_writer import SnapshotWriter
 
 PIECE_BYTES = 1 << 20
@@ -71,7 +72,7 @@ def write_directory(path: str, writer: SnapshotWriter, zxid: int) -> None:
     except BaseException:
         shutil.rmtree(path if is_new else made)
         raise
-    _sync(path)
+    sync_names(path)
 
 
 def _is_there(path: str) -> bool:
@@ -85,7 +86,7 @@ def _write_files(made: str, writer: SnapshotWriter, zxid: int) -> None:
     for name in ("currentEpoch", "acceptedEpoch"):
         with _new_file(f"{made}/{name}") as file:
             file.write(b"%d" % (zxid >> 32))
-    _sync(made)
+    RealDisk().sync_dir(made)
 
 
 def _write_snapshot(sealed: "_Sealed", writer: SnapshotWriter, zxid: int) -> None:
@@ -121,12 +122,3 @@ def _new_file(path: str) -> Iterator[IO[bytes]]:
         yield file
         file.flush()
         os.fsync(file.fileno())
-
-
-def _sync(path: str) -> None:
-    """Puts the names in a directory on the disk."""
-    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)
