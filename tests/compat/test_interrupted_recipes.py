@@ -82,6 +82,29 @@ def test_a_member_joins_again_at_once(clients: tuple[Client, Client]) -> None:
     assert moment >= 2
 
 
+def test_a_member_joins_again_just_as_it_hears_that_it_has_left(
+    clients: tuple[Client, Client], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = clients[0]
+    party, may_hear = Party(client, "/party", "member"), threading.Event()
+    party.join()
+    let_settle(client)
+    client.exists("/busy", watch=lambda _: may_hear.wait(WAIT_S))
+    client.create("/busy")
+    party.leave()
+
+    def overtaken(*arguments: Any, **options: Any) -> Any:
+        monkeypatch.undo()
+        may_hear.set()
+        let_settle(client)
+        return client.create_async(*arguments, **options)
+
+    monkeypatch.setattr(client, "create_async", overtaken)
+    party.join()
+    let_settle(client)
+    assert (party.participating, list(party)) == (True, ["member"])
+
+
 # A Ctrl-C as one of these begins is as one just before it: all is still held, and can be given back.
 BEGINNINGS = ("__exit__", "release", "leave", "current_thread")
 

@@ -36,6 +36,8 @@ class Presence:
                     return
                 self.is_wanted = True
             with_parents(self._client, self._znode, lambda: self._enter(makepath=False).get())
+        except NodeExistsError:  # the callback thread was quicker, as it heard of the last leave()
+            return
         except FastzkError:
             self.is_wanted = False
             raise
