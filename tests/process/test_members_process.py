@@ -188,9 +188,9 @@ def test_what_is_refused(disk: Path) -> None:
             waiting.get(timeout=60)
         assert behind.get(timeout=60) == "/behind", "a session's writes keep their order"
         assert admin.get(CONFIG_PATH)[0] == config
-        ensemble.followers()[0].kill9()
-        with pytest.raises(NewConfigNoQuorumError):
-            admin.reconfig(None, str(next(node.number for node in ensemble.nodes if node.is_running)), None)
+        ensemble.followers()[0].kill9()  # that may be the admin's node
+        with super_client(ensemble.leader()) as other, pytest.raises(NewConfigNoQuorumError):
+            other.reconfig(None, str(next(node.number for node in ensemble.nodes if node.is_running)), None)
 
 
 def test_all_clients_that_watch_the_configuration_hear_of_it(disk: Path) -> None:
