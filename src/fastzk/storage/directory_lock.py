@@ -32,8 +32,8 @@ def lock(path: str) -> ExitStack:
         parent = os.path.dirname(os.path.abspath(path))
         os.makedirs(parent, exist_ok=True)
         os.mkdir(path, DIRECTORY_MODE)
-        RealDisk().sync_dir(parent)
-        sync_names(os.path.dirname(parent))
+        RealDisk().sync_dir(parent)  # it refuses a file system that cannot
+        sync_names(parent)
     with ExitStack() as held:
         if not _take(held, f"{path}/{LOCK_NAME}", os.O_RDWR | os.O_CREAT, fcntl.LOCK_EX, _TRIES):
             raise OSError(errno.ENOLCK, _UNLOCKED)

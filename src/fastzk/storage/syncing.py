@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fastzk.storage.disk import RealDisk
 
-_HAS_NO_SYNC = (errno.EINVAL, errno.EROFS, errno.ENOSYS, errno.EOPNOTSUPP)
+_HAS_NO_SYNC = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP)  # not EROFS, which ext4 answers once its disk has failed
 
 
 def sync(fd: int) -> None:
