@@ -270,7 +270,7 @@ def uncounted(name: bytes = b"") -> None:
 
 def main(shim: str | None, count: int) -> None:
     """All rows: once to grow what grows and to load what is loaded at its first use, then so often and two thirds as often: for
-    both a buffer grows to the same size, which costs more at some places in memory than at others."""
+    both a buffer grows to the same size."""
     library = ctypes.CDLL(shim) if shim else None
     begin, end = (library.count_begin, library.count_end) if library else (uncounted, uncounted)
     bench = Bench(count)

@@ -7,8 +7,8 @@ A count is the same on a busy machine as on an idle one, so it tells a change of
 nothing of caches, of the kernel, or of how long an instruction takes: bench/ and docs/internals/profiling.md have those.
 
 How it works: valgrind runs counted.py, which does each operation 2N and 3N times in one compiled call; the difference, divided by
-N, is the cost of one, with what it calls in libraries.  Everything outside is not counted.  What callgrind has found of each row
-stays in build/callgrind/ROW.COUNT, for `callgrind_annotate --auto=no FILE`: which function spends how much.
+N, is the cost of one, with what it calls in libraries but realloc.  Everything outside is not counted.  What callgrind has found of
+each row stays in build/callgrind/ROW.COUNT, for `callgrind_annotate --auto=no FILE`: which function spends how much.
 
 Rule: counts are compared only with those of equal make.  A compiler, its flags, Cython, Python or the C library make others:
 then the comparison is left out and said to be (Incomparable), and --write begins anew.  For the same reason the C library is told
@@ -123,6 +123,8 @@ def count() -> dict[str, float]:
         "GLIBC_TUNABLES": f"glibc.cpu.hwcaps={FEATURES}",
     }
     command = [valgrind, "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={BUILD / 'out'}"]
+    # Whether a buffer that grows is copied depends on how the heap lies, and so on the environment: a twentieth of a read.
+    command += ["--toggle-collect=realloc", "--collect-atstart=yes"]
     command += [sys.executable, str(HERE / "counted.py"), str(COUNT), str(shim())]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=VALGRIND_S_MAX)
     if done.returncode != 0:
