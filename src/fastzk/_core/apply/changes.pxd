@@ -2,7 +2,7 @@
 
 from fastzk._core.memory.arena cimport arena_t
 from fastzk._core.apply.worker_messages cimport outbox_t
-from fastzk._core.memory.layout cimport buffer_t, ref_t
+from fastzk._core.memory.layout cimport buffer_t, ref_t, znode_t
 from fastzk._core.apply.operation cimport moment_t, scratch_t
 from libc.stdint cimport uint32_t, uint64_t
 
@@ -17,3 +17,6 @@ cdef int change_create(arena_t *a, outbox_t *out, const moment_t *now, ref_t par
 cdef int change_data(arena_t *a, outbox_t *out, const moment_t *now, ref_t ref, uint64_t hash, const char *data,
                      uint32_t data_size, buffer_t *stat) noexcept nogil
 cdef void change_delete(arena_t *a, outbox_t *out, const moment_t *now, ref_t ref) noexcept nogil
+# The items alone, for the first `count` workers, one at least.
+cdef void change_announce(arena_t *a, outbox_t *out, int count, int event, const moment_t *now,
+                          const znode_t *znode) noexcept nogil

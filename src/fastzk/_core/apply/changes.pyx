@@ -1,6 +1,7 @@
 """A change of the tree with all that hangs on it: the CHANGE items for the watches, and the quota statistics.
 
 Rule: whoever changes a znode of the living tree does it here: clients' writes, the end of a session, the leader's own entries.
+Only where no quota is concerned is change_announce() enough (usual_writes.pyx).
 Rule: the CHANGE of a znode stands before that of its parent.  Each carries the ACL a watcher needs READ in, when that is not
 everybody: the znode's own, of a deleted one the last; the parent's for its children.
 Rule: items are put out for what can no longer fail."""
@@ -82,10 +83,11 @@ cdef inline void announce(arena_t *a, outbox_t *out, int event, const moment_t *
     if count < out.count and quota_is_concerned(a, znode.path, znode.path_size) and quota_is_limits(znode.path, znode.path_size):
         count = out.count                           # every worker keeps the limits of requests
     if count:
-        announce_to(a, out, count, event, now, znode)
+        change_announce(a, out, count, event, now, znode)
 
 
-cdef void announce_to(arena_t *a, outbox_t *out, int count, int event, const moment_t *now, const znode_t *znode) noexcept nogil:
+cdef void change_announce(arena_t *a, outbox_t *out, int count, int event, const moment_t *now,
+                          const znode_t *znode) noexcept nogil:
     cdef const znode_t *parent
     cdef uint32_t size = 0
     cdef const char *vector = guard_of(a, znode.acl, &size)

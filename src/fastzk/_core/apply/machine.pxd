@@ -7,6 +7,7 @@ from fastzk._core.apply.worker_messages cimport outbox_t
 from fastzk._core.memory.layout cimport buffer_t, entry_t, ref_t
 from fastzk._core.apply.operation cimport moment_t, scratch_t
 from fastzk._core.tree.digest_samples cimport samples_t
+from fastzk._core.apply.usual_writes cimport known_t
 from fastzk._core.apply.waiting_reads cimport waiting_reads_t
 from libc.stdint cimport int32_t, int64_t, uint16_t, uint32_t, uint64_t
 
@@ -30,6 +31,8 @@ cdef class Machine:
     cdef buffer_t session_changes   # session_change_t, since they were last taken
     cdef buffer_t rejoins           # rejoin_t, likewise
     cdef scratch_t scratch
+    cdef known_t known
+    cdef ref_t session              # of the last entry of this block that had one, while that is there; else 0
     cdef samples_t samples
     cdef waiting_reads_t waiting    # reads that stand behind writes which are not applied yet, and syncs
     cdef uint64_t newest_sync       # which question the last sync that came waits for
@@ -60,6 +63,9 @@ cdef class Machine:
 
     # Applies one entry.  Gives the operation's error code (0 is OK), or ENTRY_IGNORED.
     cdef inline int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil
+    cdef int apply_sessionless(self, arena_t *a, const entry_t *entry, const moment_t *now) noexcept nogil
+    cdef int apply_own(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
+    cdef inline int write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef inline int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef int apply_whole(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil
     cdef int apply_once(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil

@@ -17,13 +17,13 @@ Rule: CHANGE items of an entry stand before its RESULT, and ITEM_SESSION after i
 Python runs once per block; entries are applied without the GIL."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from fastzk._core.memory.prefetch cimport AHEAD_MAX, ahead_apply
-from fastzk._core.memory.arena cimport arena_change, arena_write_begin, arena_write_end
+from fastzk._core.memory.prefetch cimport AHEAD_MAX, ahead_apply, ahead_t
+from fastzk._core.memory.arena cimport arena_change, arena_own, arena_write_begin, arena_write_end
 from fastzk._core.apply.blocks cimport entries_walk, entry_see
 from fastzk._core.codes cimport (
     ERR_OK, ERR_SESSION_EXPIRED, ERR_SESSION_MOVED, OPCODE_ADD_WATCH, OPCODE_ATTACH_SESSION, OPCODE_CLOCK, OPCODE_CLOSE_SESSION,
     OPCODE_CONFIG, OPCODE_CREATE_SESSION, OPCODE_DELETE_CONTAINER, OPCODE_EPOCH, OPCODE_MEMBERS, OPCODE_PART, OPCODE_REJOIN,
-    OPCODE_REMOVE_WATCHES, OPCODE_ROOM, OPCODE_RULES, OPCODE_SET_DATA, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
+    OPCODE_REMOVE_WATCHES, OPCODE_ROOM, OPCODE_RULES, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, operation_kind)
 from fastzk._core.apply.worker_messages cimport WORKERS_MAX, answer_open, item_close, outbox_of, worker_out_t
 from fastzk._core.memory.layout cimport (
     BLOCK_MAGIC, FZ_ASSERT, ITEM_READ, ITEM_RESULT, RULES_KNOWN, arena_header_t, block_t, buffer_append, buffer_clear, buffer_free,
@@ -38,6 +38,7 @@ from fastzk._core.apply.operation cimport ENTRY_IGNORED, pass_by, write_fail
 from fastzk._core.apply.parts cimport part_apply, parts_drop, parts_join
 from fastzk._core.apply.session_entries cimport (
     attach_session_apply, close_session_apply, create_session_apply, is_over, see_session, session_change_t)
+from fastzk._core.apply.usual_writes cimport known_anew, usual_apply
 from fastzk._core.apply.writes cimport reconfig_judge, write_apply
 from libc.stdint cimport UINT32_MAX
 from libc.string cimport memcpy, memset
@@ -54,6 +55,11 @@ RULES = RULES_KNOWN             # the newest that this version knows
 # Ephemerals that go at a time when a session ends: some 20 ms for all others.  It is the same on all nodes.
 SESSION_PIECE = 10_000
 cdef tuple CHANGE_KINDS = ("created", "attached", "closed", "ending")
+
+
+cdef inline bint needs_no_session(int32_t op) noexcept nogil:
+    return op in (OPCODE_EPOCH, OPCODE_MEMBERS, OPCODE_CREATE_SESSION, OPCODE_ATTACH_SESSION, OPCODE_DELETE_CONTAINER,
+                  OPCODE_CONFIG, OPCODE_REJOIN, OPCODE_CLOCK, OPCODE_RULES, OPCODE_ROOM)
 
 
 cdef class Machine:
@@ -168,9 +174,7 @@ cdef class Machine:
         cdef const entry_t *entry
         cdef const char *at
         cdef moment_t now
-        cdef ref_t likely[AHEAD_MAX]
-        cdef uint64_t deleted_count = 0
-        cdef bint is_likely
+        cdef ahead_t ahead[AHEAD_MAX]
         cdef uint32_t i
         assert size > <Py_ssize_t>sizeof(block_t), f"a block of {size} bytes"
         assert head.magic == BLOCK_MAGIC and head.size == size, f"{head.size} of {size} bytes"
@@ -183,13 +187,13 @@ cdef class Machine:
             now.zxid = head.first_zxid
             now.index = head.first_index
             now.time_ms = head.time_ms
+            self.session = self.known.parent = 0
             for i in range(head.count):
                 entry = <const entry_t *>at
                 if i % AHEAD_MAX == 0:
-                    ahead_apply(&self.arena.arena, entry, head.count - i, likely)
-                    deleted_count = self.arena.arena.deleted_count
-                is_likely = entry.op == OPCODE_SET_DATA and deleted_count == self.arena.arena.deleted_count
-                self.scratch.likely = likely[i % AHEAD_MAX] if is_likely else 0
+                    ahead_apply(&self.arena.arena, entry, head.count - i, ahead)
+                    known_anew(&self.known, &self.arena.arena)
+                self.known.ahead = &ahead[i % AHEAD_MAX]
                 if self.waiting.count:
                     waiting_before(&self.waiting, &self.arena.arena, &self.out, entry)
                 self.apply_entry(entry, &now)
@@ -206,10 +210,27 @@ cdef class Machine:
     cdef inline int apply_entry(self, const entry_t *entry, const moment_t *now) noexcept nogil:
         cdef arena_t *a = &self.arena.arena
         cdef const session_t *session
-        cdef ref_t ref
         cdef bint is_expiry = entry.op == OPCODE_CLOSE_SESSION and entry.serial == 0
-        if entry.op == OPCODE_EPOCH or entry.op == OPCODE_MEMBERS:
-            return pass_by(a, &self.out, entry, now, ERR_OK)
+        if needs_no_session(entry.op):
+            return self.apply_sessionless(a, entry, now)
+        if self.session == 0 or (<const session_t *>arena_own(a, self.session)).session_id != entry.session_id:
+            self.session = session_find(a, entry.session_id)
+        if self.session == 0:
+            if entry.op == OPCODE_SYNC and entry.node_id == self.out.node_id and entry.attach_zxid == self.life:
+                self.logged_question = entry.serial
+            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_EXPIRED)
+        session = <const session_t *>arena_own(a, self.session)
+        if is_over(session) and not is_expiry:
+            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED)
+        if session.attach_zxid != entry.attach_zxid:
+            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_MOVED)
+        if not is_expiry and entry.serial != session.last_serial + 1:
+            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED)
+        if entry.op > 0:
+            return self.apply_write(a, self.session, entry, now)
+        return self.apply_own(a, self.session, entry, now)
+
+    cdef int apply_sessionless(self, arena_t *a, const entry_t *entry, const moment_t *now) noexcept nogil:
         if entry.op == OPCODE_CREATE_SESSION:
             return create_session_apply(a, &self.out, &self.session_changes, entry, now)
         if entry.op == OPCODE_ATTACH_SESSION:
@@ -222,35 +243,34 @@ cdef class Machine:
             return self.apply_rejoin(a, entry, now)
         if entry.op == OPCODE_CLOCK or entry.op == OPCODE_RULES or entry.op == OPCODE_ROOM:
             return mark_apply(a, entry, now)
-        ref = session_find(a, entry.session_id)
-        if ref == 0:
-            if entry.op == OPCODE_SYNC and entry.node_id == self.out.node_id and entry.attach_zxid == self.life:
-                self.logged_question = entry.serial
-            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_EXPIRED)
-        session = see_session(a, ref)
-        if is_over(session) and not is_expiry:
-            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED)
-        if session.attach_zxid != entry.attach_zxid:
-            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED if is_expiry else ERR_SESSION_MOVED)
-        if not is_expiry and entry.serial != session.last_serial + 1:
-            return pass_by(a, &self.out, entry, now, ENTRY_IGNORED)
+        return pass_by(a, &self.out, entry, now, ERR_OK)
+
+    cdef int apply_own(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
+        """An entry of a session whose turn it is, and no request of its client as it came."""
         if entry.op == OPCODE_CLOSE_SESSION:
-            return close_session_apply(a, &self.out, &self.session_changes, ref, entry, now, self.session_piece)
+            self.session = 0
+            return close_session_apply(a, &self.out, &self.session_changes, session, entry, now, self.session_piece)
         if entry.op == OPCODE_PART:
-            return part_apply(a, &self.out, ref, entry, now)
+            return part_apply(a, &self.out, session, entry, now)
         if entry.op == OPCODE_WHOLE:
-            return self.apply_whole(a, ref, entry, now)
-        return self.apply_write(a, ref, entry, now)
+            return self.apply_whole(a, session, entry, now)
+        return self.apply_write(a, session, entry, now)
 
     cdef inline int apply_write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
-        if see_session(a, session).results and entry.cxid > 0:
+        if (<const session_t *>arena_own(a, session)).results and entry.cxid > 0:
             return self.apply_once(a, session, entry, now)
+        return self.write(a, session, entry, now)
+
+    cdef inline int write(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
+        if usual_apply(a, &self.out, &self.known, &self.scratch, session, entry, now):
+            return ERR_OK
         return write_apply(a, &self.out, &self.scratch, session, entry, now)
 
     cdef int apply_whole(self, arena_t *a, ref_t session, const entry_t *entry, const moment_t *now) noexcept nogil:
         """A large write whose parts have come before."""
         cdef buffer_t joined
         cdef int err
+        self.known.ahead = NULL
         err = parts_join(a, entry, &joined, &self.scratch.large)
         if err:
             write_fail(a, &self.out, session, entry, now, err)
@@ -284,7 +304,7 @@ cdef class Machine:
         self.out.is_recording = True
         items = outbox_of(&self.out, entry)
         at = items.size
-        err = write_apply(a, &self.out, &self.scratch, session, entry, now)
+        err = self.write(a, session, entry, now)
         self.out.is_recording = False
         FZ_ASSERT(items.size > at)                  # every write has a result, and it is the last item
         while True:

@@ -45,7 +45,6 @@ ctypedef struct scratch_t:
     buffer_t body               # of the reply
     const char *large           # the data, in the arena already, of a write whose bytes are without it; else NULL
     uint64_t soft_breaches      # writes that went beyond a quota that only warns
-    ref_t likely                # of a single setData: a znode of the tree that is likely to be the one it names; else 0
     uint32_t made_hash          # index_hash() of `made`
     uint32_t made_size
     char made[MADE_SIZE_MAX]    # the path that a create makes
@@ -77,9 +76,6 @@ cdef int operation_perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t 
 # All stages, and the end, of a write that is one operation.
 cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
                          const moment_t *now) noexcept nogil
-# The same of a setData, the most frequent one: its stages in one function, which hand on in registers.
-cdef int set_data_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
-                        const moment_t *now) noexcept nogil
 
 # The other ends of a write: a failure's as a whole; the result with this body.
 cdef int write_fail(arena_t *a, outbox_t *out, ref_t session, const entry_t *entry, const moment_t *now,

@@ -74,29 +74,6 @@ cdef int operation_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t se
     return err
 
 
-cdef int set_data_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
-                        const moment_t *now) noexcept nogil:
-    cdef jute_t r = jute_over(entry.body, entry.body_size)
-    cdef caller_t who = session_caller(a, session)
-    cdef buffer_t *items = outbox_of(out, entry)
-    cdef operation_t o
-    cdef int err
-    o.path = jute_bytes(&r, &o.path_size)
-    data_take(&r, &o, scratch)
-    o.version = jute_int(&r)
-    err = ERR_MARSHALLING if r.failed else judge_set_data(a, &o, scratch, &who)
-    if err:
-        return write_fail(a, out, session, entry, now, err)
-    buffer_clear(&scratch.body)
-    arena_write_begin(a)
-    err = change_data(a, out, now, o.ref, o.hash, o.data, o.data_size, NULL if items is NULL else &scratch.body)
-    FZ_ASSERT(err != ERR_SYSTEM)                    # as in operation_perform()
-    write_end(a, session, entry, now)
-    if items is not NULL:
-        outbox_answer(out, entry, now.zxid, err, scratch.body.data, scratch.body.size)
-    return err
-
-
 cdef void operation_take(jute_t *r, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
     if create_is(o.op):
         create_take(r, o, scratch, who)
@@ -177,10 +154,10 @@ cdef bint is_own(const char *path, int32_t size) noexcept nogil:
     return size == 17 and memcmp(path, b"/zookeeper/config", 17) == 0
 
 
-cdef inline int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
+cdef int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
     cdef const znode_t *znode
     cdef int64_t before
-    cdef int err = find_permitted(a, o, scratch.likely, PERM_WRITE, who)
+    cdef int err = find_permitted(a, o, PERM_WRITE, who)
     if err:
         return err
     znode = <const znode_t *>arena_own(a, o.ref)
@@ -202,7 +179,7 @@ cdef int judge_set_acl(arena_t *a, operation_t *o, const scratch_t *scratch, con
         return ERR_BAD_ARGUMENTS
     if o.acl_err:
         return o.acl_err
-    err = find_permitted(a, o, 0, PERM_ADMIN, who)
+    err = find_permitted(a, o, PERM_ADMIN, who)
     if err:
         return err
     acl_see(a, (<const znode_t *>arena_own(a, o.ref)).acl, &before)
@@ -214,7 +191,7 @@ cdef int judge_set_acl(arena_t *a, operation_t *o, const scratch_t *scratch, con
 
 
 cdef int judge_check(arena_t *a, operation_t *o, const caller_t *who) noexcept nogil:
-    cdef int err = find_permitted(a, o, 0, PERM_READ, who)
+    cdef int err = find_permitted(a, o, PERM_READ, who)
     if err:
         return err
     if o.version != -1 and o.version != (<const znode_t *>arena_own(a, o.ref)).version:
@@ -222,17 +199,12 @@ cdef int judge_check(arena_t *a, operation_t *o, const caller_t *who) noexcept n
     return ERR_OK
 
 
-cdef inline bint has_path(arena_t *a, ref_t ref, const operation_t *o) noexcept nogil:
-    cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
-    return znode.path_size == o.path_size and memcmp(znode.path, o.path, znode.path_size) == 0
-
-
-cdef inline int find_permitted(arena_t *a, operation_t *o, ref_t likely, int32_t perm, const caller_t *who) noexcept nogil:
+cdef inline int find_permitted(arena_t *a, operation_t *o, int32_t perm, const caller_t *who) noexcept nogil:
     """Finds the znode of a path, if the path is one and the caller may; else gives BadArguments, NoNode or NoAuth."""
     if o.path is NULL:
         return ERR_BAD_ARGUMENTS
     o.hash = path_hash(o.path, <uint32_t>o.path_size)
-    o.ref = likely if likely and has_path(a, likely, o) else tree_find(a, o.path, <uint32_t>o.path_size)
+    o.ref = tree_find(a, o.path, <uint32_t>o.path_size)
     if o.ref == 0:                                  # what is in the tree has a path that is valid
         return ERR_NO_NODE if path_is_valid(o.path, o.path_size, False) else ERR_BAD_ARGUMENTS
     if not acl_permits(a, (<const znode_t *>arena_own(a, o.ref)).acl, perm, who):

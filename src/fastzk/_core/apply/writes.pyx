@@ -42,7 +42,7 @@ from fastzk._core.memory.layout cimport (
     znode_t,
 )
 from fastzk._core.apply.multi cimport multi_apply
-from fastzk._core.apply.operation cimport operation_apply, set_data_apply, write_answer, write_end, write_fail
+from fastzk._core.apply.operation cimport operation_apply, write_answer, write_end, write_fail
 from fastzk._core.tree.session_table cimport identities_are_valid, session_caller, session_identify
 from fastzk._core.tree.namespace cimport tree_data, tree_find, tree_stat
 from libc.stdint cimport int32_t, uint32_t
@@ -50,9 +50,7 @@ from libc.stdint cimport int32_t, uint32_t
 
 cdef int write_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t session, const entry_t *entry,
                      const moment_t *now) noexcept nogil:
-    if entry.op == OPCODE_SET_DATA:
-        return set_data_apply(a, out, scratch, session, entry, now)
-    if create_is(entry.op) or entry.op == OPCODE_DELETE or entry.op == OPCODE_SET_ACL:
+    if create_is(entry.op) or entry.op == OPCODE_DELETE or entry.op == OPCODE_SET_DATA or entry.op == OPCODE_SET_ACL:
         return operation_apply(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_MULTI:
         return multi_apply(a, out, scratch, session, entry, now)

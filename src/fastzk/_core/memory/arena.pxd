@@ -144,7 +144,7 @@ cdef inline void arena_write_begin(arena_t *a) noexcept nogil:
     FZ_ASSERT(a.is_writer)
     FZ_ASSERT(not sequence & 1)
     arena_keep_reserve(a)
-    if a.pin != NULL:
+    if a.pin != NULL and a.pin.saved[0] == NULL:
         arena_save(a, 0, PAGE)
     poke64(&a.header.sequence, sequence + 1)
     fence_release()             # no change becomes visible before the odd sequence

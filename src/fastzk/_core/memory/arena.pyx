@@ -320,7 +320,7 @@ cdef void pin_let_go(pin_t *pin) noexcept nogil:
 
 
 cdef void arena_keep(arena_t *a, uint64_t offset, uint64_t size) noexcept nogil:
-    if a.pin != NULL and offset < a.pinned_used:
+    if a.pin != NULL and offset < a.pinned_used and (offset % PAGE + size > PAGE or a.pin.saved[offset // PAGE] == NULL):
         arena_save(a, offset, size)
     if offset >= PAGE:                           # the header is kept as a whole
         arena_log(a, offset, size)

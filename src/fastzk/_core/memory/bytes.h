@@ -26,6 +26,20 @@ static inline void store_be64(char *at, uint64_t v) {
     memcpy(at, &v, 8);
 }
 
+/* memcmp() == 0, without a call where they are as short as most paths. */
+static inline int bytes_are_equal(const char *one, const char *other, size_t size) {
+    uint64_t a, b;
+    if (size < 8 || size > 64) return memcmp(one, other, size) == 0;
+    for (size_t at = 0; at < size - 8; at += 8) {
+        memcpy(&a, one + at, 8);
+        memcpy(&b, other + at, 8);
+        if (a != b) return 0;
+    }
+    memcpy(&a, one + size - 8, 8);
+    memcpy(&b, other + size - 8, 8);
+    return a == b;
+}
+
 /* Bytes [start, size) of data are live.  All zero is a valid, empty buffer. */
 typedef struct {
     char *data;

@@ -241,6 +241,7 @@ cdef extern from "bytes.h" nogil:
         size_t size
         size_t capacity
 
+    bint bytes_are_equal(const char *one, const char *other, size_t size)
     uint32_t load_be32(const char *at)
     uint64_t load_be64(const char *at)
     void store_be32(char *at, uint32_t value)

@@ -5,14 +5,14 @@ index that its writer is about to split, or to put a snapshot's znodes into.
 
 Rule: nothing is answered here, and a request's places are not believed: one that is wrong by now has been fetched in vain.
 Rule: who uses a likely znode compares its path, and knows that none was deleted since.
-Rule: ahead_chains() believes what it reads, and is the writer's alone."""
+Rule: what is the writer's alone believes the refs that it reads."""
 
 from fastzk._core.memory.arena cimport arena_own, arena_see, peek16, peek32, prefetch
 from fastzk._core.codes cimport OPCODE_EXISTS, OPCODE_GET_ACL, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA
 from fastzk._core.memory.layout cimport GRANULE, load_be32, ref_t, znode_t
 from fastzk._core.tree.znode cimport ZNODE_HEAD, bucket_of, index_hash, tag_of
 from libc.stdint cimport int32_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memcpy, memset
+from libc.string cimport memcpy
 
 
 cdef enum:
@@ -22,11 +22,32 @@ cdef enum:
 
 
 ctypedef struct wanted_t:
-    const char *path
-    uint32_t size
+    const void *at              # what was asked for last: its bucket, then a znode of its chain
+    uint32_t size               # of its path
     uint16_t tag
     uint16_t number             # of its entry
-    const znode_t *znode        # of its chain, that was asked for last
+
+
+ctypedef struct index_t:        # the index as it was at one look
+    const ref_t *buckets
+    uint64_t level
+    uint64_t split
+    uint64_t last
+
+
+cdef inline index_t index_now(arena_t *a) noexcept nogil:
+    return index_t(<const ref_t *>(a.base + a.index_offset), peek64(&a.header.index_level) % 32, peek64(&a.header.index_split),
+                   a.index_capacity - 1)
+
+
+cdef inline uint32_t want(const index_t *index, wanted_t *wanted, const char *path, uint32_t size) noexcept nogil:
+    """Asks for the bucket of a path; gives its hash."""
+    cdef uint32_t hash = index_hash(path, size)
+    wanted.at = index.buckets + min(bucket_of(index.level, index.split, hash), index.last)
+    wanted.size = size
+    wanted.tag = tag_of(hash)
+    prefetch(wanted.at)
+    return hash
 
 
 cdef inline bint begins_with_path(int32_t op) noexcept nogil:
@@ -36,6 +57,7 @@ cdef inline bint begins_with_path(int32_t op) noexcept nogil:
 
 cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil:
     cdef wanted_t wanted[AHEAD_MAX]
+    cdef index_t index = index_now(a)
     cdef size_t length, used = 0
     cdef uint32_t path_size
     cdef const char *at
@@ -48,30 +70,31 @@ cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil
         used += length
         path_size = load_be32(at + 12) if length >= PATH_AT else 0
         if begins_with_path(<int32_t>load_be32(at + 8)) and 0 < path_size <= length - PATH_AT:
-            wanted[count].path = at + PATH_AT
-            wanted[count].size = path_size
+            want(&index, &wanted[count], at + PATH_AT, path_size)
             count += 1
-    fetch(a, wanted, count, NULL)
+    fetch(a, wanted, count, NULL, False)
     return used if used else size
 
 
-cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ref_t *likely) noexcept nogil:
+cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ahead_t *found) noexcept nogil:
     cdef wanted_t wanted[AHEAD_MAX]
+    cdef ahead_t unused[AHEAD_MAX]
+    cdef index_t index = index_now(a)
     cdef uint32_t path_size
     cdef int count = 0
     cdef uint32_t i
-    if likely != NULL:
-        memset(likely, 0, AHEAD_MAX * sizeof(ref_t))
+    if found == NULL:
+        found = unused
     for i in range(min(entries, <uint32_t>AHEAD_MAX)):
+        found[i].likely = 0
         if entry.op > 0 and entry.body_size >= 4:       # a client's: nearly all of them begin with a path
             path_size = load_be32(entry.body)
             if 0 < path_size <= entry.body_size - 4:
-                wanted[count].path = entry.body + 4
+                found[i].hash = want(&index, &wanted[count], entry.body + 4, path_size)
                 wanted[count].number = <uint16_t>i
-                wanted[count].size = path_size
                 count += 1
         entry = <const entry_t *>(<const char *>entry + entry.size)
-    fetch(a, wanted, count, likely)
+    fetch(a, wanted, count, found, True)
 
 
 cdef void ahead_chains(arena_t *a, const ref_t *firsts, size_t count) noexcept nogil:
@@ -95,52 +118,50 @@ cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:
     """The lines that so many bytes, at least one, lie on; of many the first, after which the processor goes on by itself."""
     cdef size_t last = min(size - 1, <size_t>(3 * LINE))
     prefetch(at)
-    prefetch(at + min(last, <size_t>LINE))
-    prefetch(at + min(last, <size_t>(2 * LINE)))
+    prefetch(at + last // 2)
     prefetch(at + last)
+    if last > 2 * LINE:
+        prefetch(at + LINE)
+        prefetch(at + 2 * LINE)
 
 
-cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref) noexcept nogil:
+cdef inline const char *see(arena_t *a, ref_t ref, uint64_t size, bint is_writer) noexcept nogil:
+    if is_writer:
+        return <const char *>arena_own(a, ref) if ref else NULL
+    return <const char *>arena_see(a, ref, size)
+
+
+cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref, bint is_writer) noexcept nogil:
     """Asks for the last fields of a znode that may be the wanted one: its tag tells.  False when there is none."""
-    wanted.znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD + <uint64_t>wanted.size)
-    if wanted.znode == NULL:
+    cdef const znode_t *znode = <const znode_t *>see(a, ref, ZNODE_HEAD + <uint64_t>wanted.size, is_writer)
+    if znode == NULL:
         return False
-    prefetch(&wanted.znode.data)
-    prefetch(&wanted.znode.hash_tag)
+    wanted.at = znode
+    prefetch(&znode.data)
+    prefetch(&znode.hash_tag)
     return True
 
 
-cdef void fetch(arena_t *a, wanted_t *wanted, int count, ref_t *likely) noexcept nogil:
+cdef inline void fetch(arena_t *a, wanted_t *wanted, int count, ahead_t *found, bint is_writer) noexcept nogil:
     """Follows all chains side by side; those that go on move to the front of `wanted`."""
-    cdef const ref_t *buckets[AHEAD_MAX]
-    cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
-    cdef uint64_t level = peek64(&a.header.index_level)
-    cdef uint64_t split = peek64(&a.header.index_split)
-    cdef uint32_t hash
     cdef const znode_t *znode
     cdef const char *data
     cdef int i, _step, left = 0
-    if level >= 32:
-        return
-    for i in range(count):
-        hash = index_hash(wanted[i].path, wanted[i].size)
-        wanted[i].tag = tag_of(hash)
-        buckets[i] = index + min(bucket_of(level, split, hash), a.index_capacity - 1)
-        prefetch(buckets[i])
     for i in range(count):
         wanted[left] = wanted[i]
-        left += look(a, &wanted[left], peek32(buckets[i]))
+        left += look(a, &wanted[left], peek32(<const ref_t *>wanted[i].at), is_writer)
     for _step in range(CHAIN_STEPS_MAX):
         count, left = left, 0
         for i in range(count):
-            znode = wanted[i].znode
+            znode = <const znode_t *>wanted[i].at
             if peek16(&znode.hash_tag) == wanted[i].tag:
-                if likely != NULL:
-                    likely[wanted[i].number] = <ref_t>(<size_t>(<const char *>znode - a.base) // GRANULE)
-                prefetch_all(<const char *>znode, ZNODE_HEAD + <size_t>wanted[i].size)
-                data = <const char *>arena_see(a, peek32(&znode.data), 1)
+                if is_writer:
+                    found[wanted[i].number].likely = <ref_t>(<size_t>(<const char *>znode - a.base) // GRANULE)
+                prefetch(znode)
+                prefetch_all(znode.path, wanted[i].size)
+                data = see(a, peek32(&znode.data), 1, is_writer)
                 if data != NULL:
                     prefetch_all(data, peek32(&znode.data_size))
             else:
                 wanted[left] = wanted[i]
-                left += look(a, &wanted[left], peek32(&znode.hash_next))
+                left += look(a, &wanted[left], peek32(&znode.hash_next), is_writer)

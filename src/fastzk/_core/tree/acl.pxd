@@ -4,15 +4,22 @@ from fastzk._core.memory.arena cimport arena_t
 from fastzk._core.jute cimport jute_t
 from fastzk._core.memory.layout cimport buffer_t, ref_t
 from libc.stdint cimport int32_t, uint32_t
+from libc.string cimport memcmp
 
 
 cdef enum:
     ACL_COUNT_MAX = 256         # entries of one vector: the search for duplicates takes the square of it
+    OPEN_SIZE = 27              # of world:anyone's vector: count, perms, and two strings of 5 and 6 bytes
 
 
 ctypedef struct caller_t:       # who asks: lent
     const char *identities      # jute vector of Id {string scheme, string id}; with size 0 the caller is merely anyone
     uint32_t size
+
+
+# Whether OPEN_SIZE bytes are the vector that gives anyone all permissions, which nearly every znode has.
+cdef inline bint acl_is_open(const char *vector) noexcept nogil:
+    return memcmp(vector, b"\0\0\0\1\0\0\0\x1f\0\0\0\5world\0\0\0\6anyone", OPEN_SIZE) == 0
 
 
 # Reads an ACL vector and puts it, without duplicates and with `auth` replaced by the caller's ids, into `clean` (emptied

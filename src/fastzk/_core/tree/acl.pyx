@@ -28,13 +28,6 @@ from libc.stdint cimport uint32_t
 from libc.string cimport memchr, memcmp, memset
 
 
-cdef enum:
-    OPEN_SIZE = 27              # one entry: perms, and two strings of 5 and 6 bytes
-
-
-cdef char *OPEN_VECTOR = b"\0\0\0\1\0\0\0\x1f\0\0\0\5world\0\0\0\6anyone"
-
-
 ctypedef struct id_t:           # lent; a null string has size -1
     const char *scheme
     const char *name
@@ -65,8 +58,8 @@ cdef int acl_take(jute_t *r, buffer_t *clean, const caller_t *who) noexcept nogi
     cdef int32_t i, count, perms
     cdef id_t id
     buffer_clear(clean)
-    if not r.failed and r.end - r.at >= OPEN_SIZE and memcmp(r.at, OPEN_VECTOR, OPEN_SIZE) == 0:
-        buffer_append(clean, r.at, OPEN_SIZE)       # what nearly every znode has
+    if not r.failed and r.end - r.at >= OPEN_SIZE and acl_is_open(r.at):
+        buffer_append(clean, r.at, OPEN_SIZE)
         r.at += OPEN_SIZE
         return 0
     count = jute_int(r)

@@ -26,6 +26,8 @@ cdef enum:
 # The writer's looks at what it is asked to do; nothing is changed.
 # The znode above a path that has a slash, or 0.
 cdef ref_t tree_parent(arena_t *a, const char *path, uint32_t path_size) noexcept nogil
+# The znode of a path whose index_hash() is known, or 0.  It believes what it reads.
+cdef ref_t tree_find_hashed(arena_t *a, const char *path, uint32_t path_size, uint32_t hash) noexcept nogil
 # Judges a create, and makes the new znode's path: when it is sequential, ten digits of the parent's child counter are
 # appended.  `made` (room for path_size + 11 bytes) receives it, made_size its size, made_hash its index_hash().
 # Errors: NoChildrenForEphemerals, NodeExists; BadArguments for a path without a name, or sizes above the limits.

@@ -60,10 +60,10 @@ from fastzk._core.memory.layout cimport (
     buffer_be32,
     buffer_room,
     buffer_t,
+    bytes_are_equal,
     child_list_t,
     ref_t,
     store_be32,
-    store_be64,
     time48_set,
     znode_t,
 )
@@ -71,15 +71,14 @@ from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, data_free, data_store, large_copy
 from fastzk._core.tree.session_table cimport session_disown, session_find, session_own
 from fastzk._core.tree.znode cimport (
-    ACL_HEAD, LIST_HEAD, TAG_SHIFT, ZNODE_HEAD, bucket_of, index_hash, is_session_id, path_hash, tag_of)
+    ACL_HEAD, LIST_HEAD, STAT_SIZE, TAG_SHIFT, ZNODE_HEAD, bucket_of, index_hash, is_session_id, path_hash, stat_store, tag_of)
 from libc.stdint cimport int32_t, int64_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memcmp, memcpy, memset
+from libc.string cimport memcpy, memset
 
 
 cdef enum:
     LIST_SHRINK_MIN = 60        # children; smaller lists are not worth shrinking
     LOAD_PINNED_MAX = 2         # znodes for each bucket, while a snapshot is taken
-    STAT_SIZE = 68              # as clients get it
 
 FZ_ASSERT(sizeof(acl_t) == ACL_HEAD and sizeof(child_list_t) == LIST_HEAD)
 
@@ -123,7 +122,7 @@ cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint3
         return ERR_BAD_ARGUMENTS
     made_size[0] = size
     made_hash[0] = index_hash(path, size)
-    return ERR_NODE_EXISTS if find(a, path, size, made_hash[0]) else ERR_OK
+    return ERR_NODE_EXISTS if tree_find_hashed(a, path, size, made_hash[0]) else ERR_OK
 
 
 cdef int tree_create(arena_t *a, ref_t parent, const char *made, uint32_t made_size, const char *data, uint32_t data_size,
@@ -390,6 +389,17 @@ cdef void tree_set_acl(arena_t *a, ref_t ref, ref_t acl) noexcept nogil:
 
 # The index.
 
+cdef ref_t tree_find_hashed(arena_t *a, const char *path, uint32_t path_size, uint32_t hash) noexcept nogil:
+    cdef ref_t ref = (<const ref_t *>(a.base + a.index_offset))[bucket_of(a.header.index_level, a.header.index_split, hash)]
+    cdef const znode_t *znode
+    while ref:
+        znode = <const znode_t *>arena_own(a, ref)
+        if znode.hash_tag == tag_of(hash) and znode.path_size == path_size and bytes_are_equal(znode.path, path, path_size):
+            break
+        ref = znode.hash_next
+    return ref
+
+
 cdef void split_bucket(arena_t *a) noexcept nogil:
     """Deals the chain of bucket `split` out to itself and its new twin, 2^level further on."""
     cdef arena_header_t *header = arena_change_header(a)
@@ -433,10 +443,7 @@ cdef void unlink_bucket(arena_t *a, ref_t ref, const znode_t *znode, uint32_t ha
 # Reading.
 
 cdef ref_t tree_find(arena_t *a, const char *path, uint32_t path_size) noexcept nogil:
-    return find(a, path, path_size, index_hash(path, path_size))
-
-
-cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint32_t hash) noexcept nogil:
+    cdef uint32_t hash = index_hash(path, path_size)
     cdef uint64_t sequence = peek64(&a.header.sequence)
     cdef uint64_t level = peek64(&a.header.index_level)
     cdef uint64_t split = peek64(&a.header.index_split)
@@ -455,7 +462,7 @@ cdef inline ref_t find(arena_t *a, const char *path, uint32_t path_size, uint32_
         if znode == NULL:
             return 0
         if (peek16(&znode.hash_tag) == tag_of(hash) and peek16(&znode.path_size) == path_size
-                and arena_see(a, ref, ZNODE_HEAD + path_size) != NULL and memcmp(znode.path, path, path_size) == 0):
+                and arena_see(a, ref, ZNODE_HEAD + path_size) != NULL and bytes_are_equal(znode.path, path, path_size)):
             return ref
         ref = peek32(&znode.hash_next)
         steps += 1
@@ -472,20 +479,7 @@ cdef const znode_t *tree_see(arena_t *a, ref_t ref) noexcept nogil:
 
 
 cdef void tree_stat(const znode_t *znode, buffer_t *out) noexcept nogil:
-    cdef bint is_ephemeral = is_session_id(znode.ephemeral_owner)
-    cdef uint32_t children = 0 if is_ephemeral else znode.child_count
-    cdef char *at = buffer_room(out, STAT_SIZE)
-    store_be64(at, znode.czxid)
-    store_be64(at + 8, znode.mzxid)
-    store_be64(at + 16, znode.ctime.ms)
-    store_be64(at + 24, znode.mtime.ms)
-    store_be32(at + 32, <uint32_t>znode.version)
-    store_be32(at + 36, 2 * <uint32_t>znode.cversion - children)
-    store_be32(at + 40, <uint32_t>znode.aversion)
-    store_be64(at + 44, znode.ephemeral_owner if is_ephemeral else 0)
-    store_be32(at + 52, 0 if znode.data_size == NULL_DATA else znode.data_size)
-    store_be32(at + 56, children)
-    store_be64(at + 60, znode.pzxid)
+    stat_store(znode, buffer_room(out, STAT_SIZE))
     out.size += STAT_SIZE
 
 

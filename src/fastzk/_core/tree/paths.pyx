@@ -14,8 +14,8 @@ beyond U+FFFF.  Bytes that are no UTF-8 are forbidden too: ZooKeeper would read 
     ef xx xx    U+F000-FFFF       ef 80-a3 (up to U+F8FF), ef bf b0-bf
     f0-f4       beyond U+FFFF     all"""
 
-from libc.stdint cimport int32_t, uint8_t, uint64_t
-from libc.string cimport memchr, memcpy
+from libc.stdint cimport int32_t, uint8_t
+from libc.string cimport memchr
 
 
 cdef extern from "<string.h>" nogil:
@@ -52,14 +52,8 @@ cdef bint path_is_valid(const char *path, size_t size, bint is_sequential) noexc
 
 
 cdef inline const uint8_t *behind_plain(const uint8_t *at, const uint8_t *end) noexcept nogil:
-    """Passes over eight bytes at a time while they are all allowed ASCII, and none a slash."""
-    cdef uint64_t each = 0x0101010101010101ull
-    cdef uint64_t word
-    while end - at >= 8:
-        memcpy(&word, at, 8)
-        # A byte's high bit, term by term: not ASCII, 7f, below 20, a slash.  Only such a byte carries into the next.
-        if (word | (word + each) | (word - 0x20 * each) | ((word ^ 0x2f * each) - each)) & 0x80 * each:
-            break
+    """Passes over eight bytes at a time while they are plain."""
+    while end - at >= 8 and are_plain(<const char *>at):
         at += 8
     return at
 

@@ -1,6 +1,6 @@
-"""What the modules of the tree share about a znode: the sizes of its parts, its hashes, whose ephemeral it is."""
+"""What the modules of the tree share about a znode: the sizes of its parts, its hashes, whose ephemeral it is, its Stat."""
 
-from fastzk._core.memory.layout cimport hash_bytes, hash_even
+from fastzk._core.memory.layout cimport NULL_DATA, hash_bytes, hash_even, store_be32, store_be64, time48_ms, znode_t
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
 
@@ -15,6 +15,7 @@ cdef enum:
     ZNODE_HEAD = 92
     ACL_HEAD = 16
     LIST_HEAD = 4
+    STAT_SIZE = 68              # as clients get it
     TAG_SHIFT = 16              # bits of a hash below its tag
 
 
@@ -52,3 +53,20 @@ cdef inline bint is_session_id(uint64_t owner) noexcept nogil:
 cdef inline uint64_t bucket_of(uint64_t level, uint64_t split, uint32_t hash) noexcept nogil:
     cdef uint64_t bucket = hash & ((<uint64_t>1 << level) - 1)
     return bucket if bucket >= split else hash & ((<uint64_t>2 << level) - 1)
+
+
+# Its Stat as a client sees it, into STAT_SIZE bytes.
+cdef inline void stat_store(const znode_t *znode, char *at) noexcept nogil:
+    cdef bint is_ephemeral = is_session_id(znode.ephemeral_owner)
+    cdef uint32_t children = 0 if is_ephemeral else znode.child_count
+    store_be64(at, znode.czxid)
+    store_be64(at + 8, znode.mzxid)
+    store_be64(at + 16, time48_ms(&znode.ctime))
+    store_be64(at + 24, time48_ms(&znode.mtime))
+    store_be32(at + 32, <uint32_t>znode.version)
+    store_be32(at + 36, 2 * <uint32_t>znode.cversion - children)
+    store_be32(at + 40, <uint32_t>znode.aversion)
+    store_be64(at + 44, znode.ephemeral_owner if is_ephemeral else 0)
+    store_be32(at + 52, 0 if znode.data_size == NULL_DATA else znode.data_size)
+    store_be32(at + 56, children)
+    store_be64(at + 60, znode.pzxid)
