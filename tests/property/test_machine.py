@@ -90,8 +90,8 @@ def expected_items(entry: Entry, outcome: Outcome, zxid: int, worker: int) -> It
         yield Item(items.SESSION, zxid, session_id=entry.session_id, attach_zxid=attach_zxid)
 
 
-def new_machine(node_id: int, session_piece: int) -> tuple[Arena, Machine]:
-    arena = Arena.create(bytearray(1 << 20))
+def new_machine(node_id: int, session_piece: int, size: int = 1 << 20) -> tuple[Arena, Machine]:
+    arena = Arena.create(bytearray(size))
     format_tree(arena)
     machine = Machine(arena, node_id)
     machine.session_piece = session_piece

@@ -3,7 +3,7 @@ is gone.
 
 Method: blocks of hundreds of writes, in rows below one parent and of one session, as pipelining clients make them.  Names are
 plain, or miss that by one byte; parents differ in one byte, and are deleted and made again in the middle of a block; sessions end;
-some writes come in parts.  The plain model says what each worker is told, and what the tree is."""
+some writes come in parts, some find no room.  The plain model says what each worker is told, and what the tree is."""
 
 import struct
 from collections import Counter
@@ -24,6 +24,7 @@ from machine_commands import (
     OPEN,
     OTHER_NODE_ID,
     PART,
+    ROOM,
     RULES,
     RULES_MAX,
     SET_ACL,
@@ -34,11 +35,12 @@ from machine_commands import (
 from test_machine import compare_state, expected_items, new_machine
 
 from fastzk._core.apply.blocks import entries, make_entry, seal
-from support.items import parse_items
+from support.items import RESULT, parse_items
 from support.model import Model, packed
 from support.twin import MULTI_END
 
 WORKER = 1
+NO_NODE = -101
 EPHEMERAL, SEQUENTIAL = 1, 2
 ANY = struct.pack(">i", -1)
 ODD_BYTES = b"/.\x00\x1f\x20\x7e\x7f\x80\xff"
@@ -72,7 +74,7 @@ def children(random: Random, parent: bytes) -> Iterator[Write]:
 def row(random: Random, model: Model) -> Iterator[Write]:
     """Writes that belong together."""
     there = random.choice(sorted(model.znodes))
-    new = b"/" + b"p" * random.choice([1, 6, 7, 8, 15, 16, 30, 63, 64])
+    new = b"/" + b"p" * random.choice([1, 6, 7, 8, 15, 16, 30, 63, 64, 4080])
     new = changed(new, random.randrange(1, len(new)), random.choice(b"pq"))
     kind = random.randrange(8)
     if kind == 0:  # what was the parent just now is gone, and its memory another's
@@ -107,6 +109,8 @@ def rows(random: Random, model: Model) -> Iterator[bytes]:
     """Entries without end; each is to be applied to the model before the next is taken."""
     yield make_entry(RULES, struct.pack("<I", RULES_MAX))
     while True:
+        if random.random() < 0.1:  # any room, less than is taken, or the disks are full
+            yield make_entry(ROOM, struct.pack("<QQ", *random.choice([(0, 0)] * 8 + [(5000, 0), (0, 1)])))
         # The lower half of an id is zeros, as the link is that a free block may get there.
         session_id = random.choice([*model.sessions, *[model.last_zxid << 32] * 3][:3])
         node_id = random.choice([NODE_ID, OTHER_NODE_ID])
@@ -125,7 +129,7 @@ def rows(random: Random, model: Model) -> Iterator[bytes]:
 @pytest.mark.parametrize("seed", range(4))
 def test_rows_of_writes_against_the_model(seed: int) -> None:
     random, model = Random(seed), Model()
-    arena, machine = new_machine(NODE_ID, model.session_piece)
+    arena, machine = new_machine(NODE_ID, model.session_piece, 16 << 20)
     machine.add_worker(WORKER)
     made, index, done = rows(random, model), 1, Counter()
     while index < 2500:
@@ -141,3 +145,28 @@ def test_rows_of_writes_against_the_model(seed: int) -> None:
         assert parse_items(machine.take_items(WORKER)) == expected
     compare_state(arena, machine, model)
     assert min(done[op] for op in (CREATE, CREATE2, SET_DATA, WHOLE)) > 20, done
+
+
+def errors_of(*blocks: list[Write]) -> list[int]:
+    """Of the writes of the last block; all are one session's."""
+    _, machine = new_machine(NODE_ID, 1)
+    machine.add_worker(WORKER)
+    machine.apply(seal([make_entry(CREATE_SESSION, struct.pack(">i", 4000) + bytes(16), 1)], 1, 1, 1, TIME_MS, 0))
+    for writes in blocks:
+        machine.take_items(WORKER)
+        first = machine.applied_index + 1
+        made = [make_entry(op, body, 1, 1, serial, NODE_ID, WORKER) for serial, (op, body) in enumerate(writes, first - 1)]
+        machine.apply(seal(made, len(made), first, first, TIME_MS, 0))
+    return [item.err for item in parse_items(machine.take_items(WORKER)) if item.kind == RESULT]
+
+
+def test_a_parent_that_is_deleted_is_gone_at_every_place_of_a_block() -> None:
+    writes = [create(b"/p"), create(b"/p/x"), (DELETE, packed(b"/p/x") + ANY), (DELETE, packed(b"/p") + ANY), create(b"/p/y")]
+    for count in range(70):  # more than are looked at ahead
+        assert errors_of([(SET_DATA, packed(b"/") + packed(b"") + ANY)] * count + writes)[count:] == [0, 0, 0, 0, NO_NODE]
+
+
+def test_a_znode_is_not_taken_for_one_with_its_tag_and_its_bucket() -> None:
+    """Names that count up have one tag, and in a small index few buckets."""
+    writes = [(SET_DATA, packed(b"/k%02d" % number) + packed(b"") + ANY) for number in range(100)]
+    assert errors_of([create(b"/k00")], writes) == [0] + [NO_NODE] * 99

@@ -214,6 +214,17 @@ def test_a_pinned_page_is_copied_once_and_only_when_changed() -> None:
     assert arena.saved_count == saved
 
 
+def test_a_change_that_begins_on_a_copied_page_has_the_next_one_copied_too() -> None:
+    arena = new_arena()
+    ref = probe.alloc(arena, 2 * PAGE)
+    first, on_first = ref * GRANULE // PAGE, PAGE - ref * GRANULE % PAGE
+    arena.pin()
+    before = arena.pinned_pages(first, first + 2)
+    for size in (on_first, on_first + 1):
+        probe.fill(arena, ref, b"x" * size)
+        assert arena.pinned_pages(first, first + 2) == before
+
+
 def test_the_largest_block_is_two_gigabytes() -> None:
     assert probe.block_size(1 << 31) == 1 << 31
     assert probe.block_size((1 << 31) + 1) == 0
