@@ -49,7 +49,7 @@ help:
 	@echo 'make zoo        what systems of this kind had broken once, broken again, and how soon the simulator sees it'
 	@echo 'make chaos      real nodes under kills, cut networks, failing disks, for MINUTES=10 (SEED=1), and the judges'
 	@echo 'make kills      a thousand times kill -9 on disks that forget what was not synced, and the judges'
-	@echo 'make power-cuts   the log, a node and the commands on ext4 and XFS that lose their power; as root, with xfsprogs'
+	@echo 'make power-cuts   the log, a node and the commands on ext4, XFS and btrfs that lose their power; as root, with their mkfs'
 	@echo 'make room       three nodes of 512 MiB filled until they refuse, emptied, filled again, for MINUTES=10, while clients work'
 	@echo 'make upgrade    three nodes of a former version (FORMER=...), upgraded one by one and gone back while clients write'
 	@echo 'make bench-report   every measurement there is, some hours; build/bench/report.html and docs/performance.md'

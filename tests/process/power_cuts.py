@@ -2,8 +2,8 @@
 
     python power_cuts.py log|node|copy|commands KIND CUTS DIRECTORY
 
-The volume is a file.  The writer is killed, the file system is told to stop without writing anything more (as xfstests' godown
-does), and what the file holds at that moment is checked and mounted, as at a boot.
+The writer is killed, the disk stops and loses its cache, and what it holds then is checked and mounted, as at a boot.  Under the
+log and the node every other cut finds the cache written out.
 
 Status 0: all that was acknowledged is there; 77: there is no such volume to be had here."""
 
@@ -41,37 +41,74 @@ KINDS = {
     "ext4-fast-commit": ("mkfs.ext4 -q -O fast_commit", "loop"),
     "ext4-no-journal": ("mkfs.ext4 -q -O ^has_journal", "loop"),
     "xfs": ("mkfs.xfs -q", "loop"),
+    "btrfs": ("mkfs.btrfs -q", "loop"),
 }
+LOSING_KINDS = {"ext4-nobarrier": ("mkfs.ext4 -q", "loop,nobarrier")}
 WINDOW, SECONDS = 8, 60.0
+
+
+def make_image(image: Path, size: int, making: str) -> None:
+    with image.open("wb") as file:
+        file.truncate(size)
+    run(*making.split(), str(image))
+
+
+def unmount_when_free(root: Path) -> None:
+    """Killed processes and loop devices take a moment to let go of it."""
+    wait_for(lambda: subprocess.run(["umount", root], capture_output=True, check=False).returncode == 0, SECONDS, f"umount {root}")
+
+
+class Device:
+    """A disk with a cache, as a file: a loop device writes to the kernel's cache of that, and makes an fsync of each flush."""
+
+    def __init__(self, directory: Path) -> None:
+        self._image, self._root = directory / "image", directory / "device"
+        self.file = self._root / "file"
+        self._root.mkdir()
+        make_image(self._image, 2 * VOLUME_BYTES, "mkfs.ext4 -q")
+        self._mount()
+
+    def _mount(self) -> None:
+        run("mount", "-o", "loop,nobarrier", str(self._image), str(self._root))  # what is below never fails
+
+    def stop(self, keeps_cache: bool) -> None:
+        """From now on it takes nothing: its file system ends without another write, as by xfstests' godown."""
+        with self.file.open("rb") as file:
+            if keeps_cache:
+                os.fsync(file)
+            fcntl.ioctl(file, FS_IOC_SHUTDOWN, struct.pack("I", NOLOGFLUSH))
+
+    def start(self) -> None:
+        unmount_when_free(self._root)
+        self._mount()
+
+    def remove(self) -> None:
+        self._image.unlink()
 
 
 class Volume:
     """One that is mounted at `root`.  Raises OSError or CalledProcessError where that cannot be."""
 
     def __init__(self, kind: str, directory: Path) -> None:
-        self._make, self._options = KINDS[kind]
-        self.image, self.root = directory / "image", directory / "volume"
+        self._make, self._options = (KINDS | LOSING_KINDS)[kind]
+        self.device, self.root = Device(directory), directory / "volume"
         self.unsynced_lost = 0
         self.root.mkdir()
-        with self.image.open("wb") as file:
-            file.truncate(VOLUME_BYTES)
-        run(*self._make.split(), str(self.image))
+        make_image(self.device.file, VOLUME_BYTES, self._make)
         self._mount()
 
     def _mount(self) -> None:
-        run("mount", "-o", self._options, str(self.image), str(self.root))
+        run("mount", "-o", self._options, str(self.device.file), str(self.root))
 
-    def cut_power(self) -> None:
+    def cut_power(self, keeps_cache: bool = False) -> None:
         """And mounts what is left.  A file that nobody has synced shows whether anything can be lost."""
-        unsynced, held = self.root / os.urandom(8).hex(), self.image.with_name("held")
-        with unsynced.open("wb", buffering=0) as file:
-            file.write(b"unsynced")
-            fcntl.ioctl(file, FS_IOC_SHUTDOWN, struct.pack("I", NOLOGFLUSH))
-        run("cp", "--sparse=always", str(self.image), str(held))  # before umount, which writes what the device's cache has
-        run("umount", "--lazy", str(self.root))
-        held.replace(self.image)
+        unsynced = self.root / os.urandom(8).hex()
+        unsynced.write_bytes(b"unsynced")
+        self.device.stop(keeps_cache)
+        unmount_when_free(self.root)
+        self.device.start()
         if "ext4" in self._make and "fast_commit" not in self._make:  # those e2fsck loses: docs/where-it-runs.md
-            checked = subprocess.run(["e2fsck", "-y", self.image], capture_output=True, text=True, check=False)
+            checked = subprocess.run(["e2fsck", "-y", self.device.file], capture_output=True, text=True, check=False)
             print(checked.stdout)
             assert checked.returncode in (0, 1), checked.stderr  # 1: all is mended
         self._mount()
@@ -107,7 +144,7 @@ def cut_log(volume: Volume, cuts: int) -> None:
         with ours, suppress(EOFError):
             while True:
                 indexes.append(ours.recv())
-        volume.cut_power()
+        volume.cut_power(keeps_cache=seed % 2 == 1)
         found = scan(RealDisk(), str(directory)).end.last_index
         assert found >= indexes[-1], f"cut {seed}: the log ends at {found}, and {indexes[-1]} was acknowledged"
 
@@ -115,7 +152,7 @@ def cut_log(volume: Volume, cuts: int) -> None:
 def lone_node(directory: Path, volume: Volume) -> Ensemble:
     """No other makes up for what it loses.  It takes many snapshots."""
     ensemble = Ensemble(1, directory, ["--snapshot-log-mib", "1", "--snapshots-kept", "2"])
-    ensemble.node(1).log_path = volume.image.with_name("said")  # on a disk that keeps it
+    ensemble.node(1).log_path = volume.root.with_name("said")  # on a disk that keeps it
     return ensemble
 
 
@@ -145,13 +182,13 @@ def cut_node(volume: Volume, cuts: int) -> None:
                 under_way.append(client.set_async("/", random.randbytes(random.choice((100, 50_000)))))
                 if len(under_way) == WINDOW:
                     version = under_way.popleft().get(SECONDS).version
-        volume.cut_power()
+        volume.cut_power(keeps_cache=cut % 2 == 1)
 
 
 def cut_copy(volume: Volume, cuts: int) -> None:
     """A node has just moved onto the volume."""
     ensemble = lone_node(volume.root, volume)
-    data_dir, aside = ensemble.node(1).data_dir, volume.image.with_name("aside")
+    data_dir, aside = ensemble.node(1).data_dir, volume.root.with_name("aside")
     with served(ensemble) as client:
         made = {client.create(f"/{number}", os.urandom(100_000)) for number in range(35)}
         wait_for(lambda: any(data_dir.glob("snapshots/snapshot." + "?" * 16)), SECONDS, "a snapshot")
@@ -172,7 +209,7 @@ def files_in(directory: Path) -> dict[Path, bytes]:
 
 def cut_commands(volume: Volume, cuts: int) -> None:
     """What a command has written is there once it has ended; in a directory that was made just before, too."""
-    ensemble = lone_node(volume.image.parent, volume)
+    ensemble = lone_node(volume.root.parent, volume)
     node = ensemble.node(1)
     commands = [
         f"fastzk backup {node.data_dir} backup",
@@ -207,7 +244,7 @@ def main(what: str, kind: str, cuts: str, directory: str) -> int:
         return CANNOT
     {"log": cut_log, "node": cut_node, "copy": cut_copy, "commands": cut_commands}[what](volume, int(cuts))
     assert volume.unsynced_lost, "these cuts lose nothing"
-    volume.image.unlink()
+    volume.device.remove()
     return 0
 
 
