@@ -52,7 +52,8 @@ from fastzk.node.process.settings import settings_of, write_settings
 from fastzk.node.process.supervisor import Supervisor, check_tls_files
 from fastzk.node.process.zoo_result import Fate, ZooCfg
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, SecretFile, read_super_digest, read_super_digests, read_users
-from fastzk.storage.data_directory import IdentityError
+from fastzk.storage.data_directory import LOG_NAME, SNAPSHOTS_NAME, IdentityError
+from fastzk.storage.mounts import durability_warnings
 from fastzk.version import VERSION
 
 logger = logging.getLogger("fastzk.node")
@@ -491,6 +492,8 @@ def main() -> int:
         # It may wait for a name server before it takes signals itself.
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         supervisor = Supervisor(config)
+        for warning in durability_warnings(config.data_dir, config.data_dir / LOG_NAME, config.data_dir / SNAPSHOTS_NAME):
+            logger.warning("%s", warning)
         try:
             write_settings(config.data_dir, settings_of(_parser(), arguments, options, zoo, config))
         except OSError as error:  # a full disk does not keep a node from trying

@@ -23,6 +23,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self, TypeVar
 
+from fastzk.storage.mounts import mount_of
+
 Address = tuple[str, int]
 T = TypeVar("T")
 
@@ -101,13 +103,9 @@ def monitored(address: Address) -> dict[str, str]:
 
 
 def file_system_of(path: Path) -> str:
-    """The type of the file system that holds a directory: ext4, tmpfs..."""
-    found, best = "", -1
-    for line in Path("/proc/self/mounts").read_text().splitlines():
-        _, mounted, kind = line.split()[:3]
-        if path.resolve().is_relative_to(mounted) and len(mounted) >= best:
-            found, best = kind, len(mounted)
-    return found
+    """The type of the file system that holds a directory, or would hold it: ext4, tmpfs..."""
+    path = path.resolve()
+    return mount_of(next(filter(os.path.exists, (path, *path.parents))))[0]
 
 
 def processes_of(session: int) -> list[int]:

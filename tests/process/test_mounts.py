@@ -1,0 +1,57 @@
+"""Goal: a node says so when its file system will not keep what is synced, and says nothing of one that will.
+
+Method: real file systems, each in a mount namespace of its own.  That nobarrier loses writes: test_power_cuts.py."""
+
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from fastzk.testing.ensemble import Ensemble, file_system_of
+
+pytestmark = pytest.mark.process
+
+TELL = "import fastzk.storage.mounts as m; print(*m.durability_warnings('data', 'data/log', 'data/snapshots'), sep='\\n', end='')"
+EXT4 = "truncate -s 8M image; mkfs.ext4 -q image; mount image data -o loop"
+OVERLAY = "mkdir t; mount -t tmpfs t t; mkdir t/l t/u t/w; mount -t overlay o data -o lowerdir=t/l,upperdir=t/u,workdir=t/w"
+
+
+@pytest.mark.parametrize(
+    ("mounting", "told"),
+    [
+        pytest.param(EXT4, [], id="ext4"),
+        pytest.param(f"{EXT4},barrier=0; mkdir data/log", ["data: is on ext4 with nobarrier"], id="nobarrier"),
+        pytest.param(f"{OVERLAY},volatile", ["data: is on a volatile overlay"], id="volatile"),
+        pytest.param(f"{EXT4}; mkdir data/snapshots; mount -t ramfs - data/snapshots", ["data/snapshots: is on ramfs"], id="apart"),
+        pytest.param(f"{EXT4}; ln -s /dev/shm data/log", ["data/log: is on tmpfs"], id="link"),
+        pytest.param(f"mkdir data/log; mount -t tmpfs t data/log; {EXT4}; mkdir data/log", [], id="covered"),
+        pytest.param("mount -t tmpfs t data; mount -t tmpfs t /proc", [], id="no proc"),
+    ],
+)
+def test_what_is_told(tmp_path: Path, mounting: str, told: list[str]) -> None:
+    place = tmp_path / "an - odd\r\n\udcff name"
+    (place / "data").mkdir(parents=True)
+    command = ["unshare", "--mount", "sh", "-ec", f'{mounting}; touch mounted; exec "$0" -c "$1"', sys.executable, TELL]
+    done = subprocess.run(command, cwd=place, capture_output=True, errors="replace", check=False)
+    if not (place / "mounted").exists():
+        pytest.skip(f"it needs root, loop devices and e2fsprogs: {done.stderr}")
+    assert done.returncode == 0, done.stderr
+    assert [line.partition(",")[0] for line in done.stdout.splitlines()] == told
+
+
+def test_a_node_with_its_log_in_memory_warns_once_and_serves(disk: Path) -> None:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+        ensemble = Ensemble(1, disk)
+        node = ensemble.node(1)
+        node.data_dir.mkdir(parents=True)
+        (node.data_dir / "log").symlink_to(memory)
+        with ensemble:
+            (line,) = [line for line in node.log_path.read_text().splitlines() if "tmpfs" in line]
+            assert f"{node.data_dir}/log: is on tmpfs, in memory: a reboot loses all of it" in line
+
+
+def test_a_directory_that_is_not_made_yet_has_the_file_system_of_the_one_above(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to("/dev/shm")
+    assert file_system_of(tmp_path / "link" / "not" / "yet") == "tmpfs"
