@@ -330,6 +330,16 @@ def test_a_log_without_identity_is_refused(tmp_path: Path) -> None:
     refused(path, "though the directory has been in use")
 
 
+def test_a_place_for_snapshots_may_be_there_before_the_first_start(tmp_path: Path) -> None:
+    (tmp_path / "snapshots" / "lost+found").mkdir(parents=True)
+    (snapshot := tmp_path / "snapshots" / "snapshot.0000000000000001").touch()
+    with pytest.raises(IdentityError, match="identity: missing, though the directory has been in use"):
+        claim(tmp_path)
+    snapshot.unlink()
+    claim(tmp_path)
+    assert (tmp_path / "identity").exists()
+
+
 def test_a_lost_identity_is_named(tmp_path: Path) -> None:
     claim(tmp_path)
     (tmp_path / "history").write_text("")

@@ -426,6 +426,8 @@ def _refuse_strangers(path: str) -> None:
         return
     try:
         there = contents(path)
+        if os.path.isdir(f"{path}/{SNAPSHOTS_NAME}") and set(os.listdir(f"{path}/{SNAPSHOTS_NAME}")) <= {"lost+found"}:
+            there.discard(SNAPSHOTS_NAME)  # a place that somebody has prepared
     except OSError as e:
         raise _unusable(path, e) from e
     if there == {LOG_NAME} and os.path.isdir(f"{path}/{LOG_NAME}"):
