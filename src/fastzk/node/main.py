@@ -464,10 +464,20 @@ def check(arguments: Sequence[str]) -> None:
 def _tell(options: argparse.Namespace, zoo: ZooCfg) -> None:
     """What keeps a node from starting comes last, where people look."""
     remarks = sorted(zoo.remarks, key=lambda remark: remark.fate is Fate.REFUSED)
-    text = "\n".join([f"As options: {shlex.join(zoo.words)}", *(remark.text for remark in remarks)])
+    _say(f"As options: {shlex.join(zoo.words)}", *(remark.text for remark in remarks))
+    config = _configuration(options, zoo)
+    _say(*_disk_warnings(config))
+    check_tls_files(config)
+
+
+def _say(*lines: str) -> None:
     encoding = sys.stdout.encoding  # which may lack letters of the file
-    print(text.encode(encoding, "backslashreplace").decode(encoding), flush=True)
-    check_tls_files(_configuration(options, zoo))
+    for line in lines:
+        print(line.encode(encoding, "backslashreplace").decode(encoding), flush=True)
+
+
+def _disk_warnings(config: NodeConfig) -> list[str]:
+    return durability_warnings(config.data_dir, config.data_dir / LOG_NAME, config.data_dir / SNAPSHOTS_NAME)
 
 
 def main() -> int:
@@ -492,12 +502,12 @@ def main() -> int:
         # It may wait for a name server before it takes signals itself.
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         supervisor = Supervisor(config)
-        for warning in durability_warnings(config.data_dir, config.data_dir / LOG_NAME, config.data_dir / SNAPSHOTS_NAME):
-            logger.warning("%s", warning)
         try:
             write_settings(config.data_dir, settings_of(_parser(), arguments, options, zoo, config))
         except OSError as error:  # a full disk does not keep a node from trying
             logger.warning("%s: %s; `fastzk config show` does not know this start", config.data_dir, error.strerror)
+        for warning in _disk_warnings(config):
+            logger.warning("%s", warning)
         gc.freeze()  # what is imported stays: neither a worker nor the end of this process looks for garbage in it
         return supervisor.run()
     except KeyboardInterrupt:

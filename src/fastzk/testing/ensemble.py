@@ -104,8 +104,7 @@ def monitored(address: Address) -> dict[str, str]:
 
 def file_system_of(path: Path) -> str:
     """The type of the file system that holds a directory, or would hold it: ext4, tmpfs..."""
-    path = path.resolve()
-    return mount_of(next(filter(os.path.exists, (path, *path.parents))))[0]
+    return mount_of(path).kind
 
 
 def processes_of(session: int) -> list[int]:
