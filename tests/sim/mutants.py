@@ -66,7 +66,7 @@ MUTANTS = (
         "matched[self._node_id] = self._log.last_index",
     ),
     Mutant(
-        2,
+        0,
         "votes twice in an epoch",
         "elector.py",
         "is_free = self.vote is None or self.vote == vote.sender",
@@ -113,7 +113,7 @@ MUTANTS = (
         "if index <= self._log.committed_index:",
     ),
     Mutant(
-        9,
+        10,
         "truncates whenever it takes something",
         "follower.py",
         "if self._log.epoch_at(entries.last_index) == entries.epoch:",
@@ -121,7 +121,7 @@ MUTANTS = (
         row="8",
     ),
     Mutant(
-        112,
+        23,
         "accepts the report of a write that was truncated",
         "log.py",
         "if generation < self.generation or last_index <= self.synced_index:",
@@ -129,7 +129,7 @@ MUTANTS = (
         row="16",
     ),
     Mutant(
-        0,
+        3,
         "counts as synced what it has truncated",
         "log.py",
         "self.synced_index = min(self.synced_index, index)",
@@ -152,7 +152,7 @@ MUTANTS = (
         'be another one."""',
     ),
     Mutant(
-        31,
+        9,
         "takes ranges without looking at what precedes them",
         "follower.py",
         "return found == epoch\n",
@@ -174,7 +174,7 @@ MUTANTS = (
         "self._follow(max(self.epoch, 1), None)\n        self.role = Role.CANDIDATE",
     ),
     Mutant(
-        2,
+        0,
         "follows the leader of an epoch that is over",
         "peer.py",
         "if message.epoch < self.epoch:",
@@ -182,21 +182,21 @@ MUTANTS = (
         row="12",
     ),
     Mutant(
-        0,
+        3,
         "hands the log thread nothing again after a truncation",
         "log.py",
         "self._handed_index = index\n            self._truncate_after",
         "self._truncate_after",
     ),
     Mutant(
-        30,
+        14,
         "lets a batch in before the entry that opens the epoch",
         "peer.py",
         "if self._leader is None or self._is_new_leader:",
         "if self._leader is None:",
     ),
     Mutant(
-        5,
+        6,
         "forgets unsynced ranges when its window is full",
         "log.py",
         "edge = min(edge, self.synced_index)",
@@ -210,21 +210,21 @@ MUTANTS = (
         "            self.delivered_index = first.last_index",
     ),
     Mutant(
-        0,
+        7,
         "lets a heartbeat say nothing about a hole",
         "leader.py",
         "previous_index = progress.next_index - 1\n        previous_epoch",
         "previous_index = progress.next_index - 1 if ranges else progress.match_index\n        previous_epoch",
     ),
     Mutant(
-        5,
+        0,
         "waits for what was lost on its way",
         "progress.py",
         "self._inflight.clear()\n        self.inflight_bytes = self.inflight_count = 0",
         "pass",
     ),
     Mutant(
-        0,
+        3,
         "keeps its own range where the leader has another",
         "follower.py",
         "if self._log.epoch_at(entries.last_index) == entries.epoch:",
@@ -232,7 +232,7 @@ MUTANTS = (
         row="7",
     ),
     Mutant(
-        113,
+        64,
         "sends the log to a follower that needs a snapshot",
         "leader.py",
         "if refusal.index < self._log.first_index:",
@@ -264,7 +264,7 @@ MUTANTS = (
         row="8",
     ),
     Mutant(
-        4,
+        2,
         "counts a node that is not sound",
         "progress.py",
         "is_news = is_sound and index > self.counted_index",
@@ -292,7 +292,7 @@ MUTANTS = (
         "if node.rejoined is None:",
     ),
     Mutant(
-        5,
+        14,
         "takes an entry of an earlier life for its rejoining",
         "simulation.py",
         "if not peer.is_sound and entries.payload == self.rejoining(node):",
@@ -320,7 +320,7 @@ MUTANTS = (
         "groups = [membership.old_voters or membership.voters]",
     ),
     Mutant(
-        13,
+        32,
         "takes both groups for one while it is joint",
         "quorum.py",
         "groups = [group for group in (membership.voters, membership.old_voters) if group]",
@@ -334,7 +334,7 @@ MUTANTS = (
         "return self.committed_membership\n",
     ),
     Mutant(
-        58,
+        45,
         "keeps a membership that was truncated",
         "log.py",
         "while self._memberships and self._memberships[-1][0] > index:",
@@ -348,7 +348,7 @@ MUTANTS = (
         "if False:\n            raise",
     ),
     Mutant(
-        25,
+        32,
         "a removed leader counts itself",
         "leader.py",
         "self._quorum = Quorum(membership)\n",
@@ -362,14 +362,14 @@ MUTANTS = (
         "if False:",
     ),
     Mutant(
-        386,
+        52,
         "a removed node never asks for votes, though it may have to",
         "log.py",
         "            if index <= self.committed_index:\n                return False\n        return",
         "            return False\n        return",
     ),
     Mutant(
-        13,
+        12,
         "forgets the membership that a snapshot covers",
         "log.py",
         "            self._base = self._memberships.pop(0)\n",
@@ -383,7 +383,7 @@ MUTANTS = (
         "is_mine = message.epoch <= self.epoch",
     ),
     Mutant(
-        52,
+        20,
         "never sees that a follower has its snapshot",
         "progress.py",
         "        self.is_behind = False\n        if self.is_probing:",
@@ -397,7 +397,7 @@ MUTANTS = (
         "                pass\n",
     ),
     Mutant(
-        5,
+        10,
         "gives way for as long as another asks",
         "elector.py",
         "if self._is_giving_way and self._silent_ticks >= self._courtesy_ticks:",
@@ -419,14 +419,14 @@ MUTANTS = (
         "",
     ),
     Mutant(
-        177,
+        94,
         "a log thread acknowledges what it is about to cut",
         "simulation.py",
         "not self.is_running(node) or node.disk.is_to_cut:",
         "not self.is_running(node):",
     ),
     Mutant(
-        2,
+        3,
         "a follower commits by itself what its disk does not have",
         "follower.py",
         "min(self._offered_index, self._matched_index, self._log.synced_index)",

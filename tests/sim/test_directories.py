@@ -208,6 +208,36 @@ def test_who_holds_what_a_candidate_lacks_says_so_before_it_is_elected(healed_ms
     assert committed(lagging) == committed(third) == committed(holder) > last
 
 
+@pytest.mark.parametrize("late_ms", [0, 400, 750])
+@pytest.mark.parametrize("roles", [(1, 2, 3), (2, 3, 1), (3, 1, 2)], ids=str)
+def test_after_a_power_failure_the_longest_log_wins_though_nobody_knows_it_to_be_committed(
+    roles: tuple[int, int, int], late_ms: int
+) -> None:
+    """One has lagged and one comes back with an older copy: they would do for a quorum.  The third may start later than they."""
+    world = Divided()
+    holder, lagging, copied = (world.nodes[each] for each in roles)
+    world.lead(holder.node_id)
+    older = copy.deepcopy(copied.disk)
+    world.reach((holder.node_id, copied.node_id))
+    world.write(holder, range(5))
+    last = committed(holder)
+    for host in world.nodes.values():
+        host.crash()
+    copied.disk = older
+    world.reach((lagging.node_id, copied.node_id))
+    lagging.start()
+    copied.start()
+    world.pass_s(late_ms / 1000)
+    holder.crash()  # it may have come back by itself
+    holder.start()
+    assert holder.core is not None
+    assert holder.core.rejoining.confirmed_index <= last - 5
+    world.reach((1, 2), (1, 3), (2, 3))
+    world.pass_s(6)
+    assert world.leading() == [holder.node_id]
+    assert committed(lagging) == committed(copied) == committed(holder) > last
+
+
 def test_the_last_copy_of_what_was_committed_is_not_cut() -> None:
     """Two of three are put back and go on; the third once cut its log for them, with one line about it."""
     world = Divided()

@@ -2,6 +2,8 @@
 
 Method: worlds in which the operator is busy, with lost disks or one thing that lasts; and what those have found, told directly."""
 
+from itertools import product
+
 import pytest
 from calm import Calm, is_serving
 
@@ -44,14 +46,26 @@ def test_something_lasts_while_members_change(hardship: str) -> None:
     assert simulation.counts[COUNTED_AS[hardship]] > 0
 
 
-@pytest.mark.thorough
 def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
-    """Two of three were cut off just before; they had been four."""
-    simulation = Simulation(530600008, events=8_000, change=changed(530600008, "twin", {"reconfig": 0.4, "voters": 5}))
-    seen = []
-    simulation.heap.after(17_000_000, lambda: seen.extend(simulation.hosts[node_id].core.peer.membership for node_id in (1, 2, 3)))
-    simulation.run()
-    assert [each.old_voters for each in seen] == [(1, 2, 3, 4), (1, 2, 3, 4), ()], "the seed no longer meets that case"
+    """Two of three are cut off just before; they had been four."""
+    calm = Draw(voters=4, clients=1, reconfig=1e-9)  # an operator who does nothing by himself
+    world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
+    for host in world.hosts.values():
+        host.start()
+    world.heap.run_until(5_000_000)
+    leader = world.leader()
+    removed, *two = (host for host in world.hosts.values() if host is not leader)
+    world.clients[-1].ask(frames.RECONFIG, b"", frames.reconfig(None, b"%d" % removed.node_id, -1))
+    while removed.node_id in leader.core.peer.membership.ids and world.heap.now_us < 6_000_000:
+        world.heap.run_until(world.heap.now_us + 10)
+    for one, other in product(two, (leader, removed)):
+        world.block(one.node_id, other.node_id, 60_000_000)
+        world.block(other.node_id, one.node_id, 60_000_000)
+    for _ in range(500):
+        world.heap.run_until(world.heap.now_us + 10_000)
+        world.vigil.look()
+    assert [host.core.peer.membership.is_joint for host in (leader, *two)] == [False, True, True]
+    assert world.leader() is None
 
 
 def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_removed() -> None:

@@ -12,6 +12,8 @@ from fastzk.raft.peer import (
 )
 from support.range_disk import RangeDisk
 
+COURTESY_TICKS = 3  # of these peers
+
 
 def new_peer(node_id: int = 1, nodes: int = 3, limits: Limits | None = None, disk: RangeDisk | None = None) -> Peer:
     log = disk or RangeDisk()
@@ -26,6 +28,9 @@ def candidate(peer: Peer, *helpers: int) -> None:
         peer.tick()
     for helper in helpers or (2,):
         peer.step(VoteReply(helper, peer.epoch + 1, True, True))
+    for _ in range(COURTESY_TICKS):  # one that has started with a log waits for the others
+        if peer.role is Role.PRE_CANDIDATE:
+            peer.tick()
     assert peer.role.value == "candidate"
 
 

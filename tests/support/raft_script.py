@@ -182,6 +182,8 @@ class RaftScript:
                 self._do_deliver([f"from={node_id}", f"to={voter}"])
                 self.obey(voter)
                 self._do_deliver([f"from={voter}", f"to={node_id}"])
+            if self.peers[node_id].role is Role.PRE_CANDIDATE:
+                self.peers[node_id].tick()  # after a restart it waits a moment for those who are not asked here
         assert self.peers[node_id].role is Role.LEADER, f"node {node_id} is not elected by {voters}"
         self._mail.clear()
         if len(words) == 1:

@@ -492,7 +492,7 @@ def test_who_hears_what_it_lacks_while_it_is_voted_for_does_not_lead() -> None:
     older = copy.deepcopy(story.disks[3])
     tell(story, "crash 2", "propose 1 5 work", "stabilize", "crash 1", "crash 3")
     story.disks[3] = older
-    tell(story, "drop", "restart 2", "restart 3", "timeout 2", "turn 2", "deliver to=3", "turn 3", "deliver to=2")
+    tell(story, "drop", "restart 2", "restart 3", "timeout 2", "turn 2", "deliver to=3", "turn 3", "deliver to=2", "tick 2 3")
     assert story.peers[2].role is Role.CANDIDATE
     story.peers[2].confirmed[1] = 6
     tell(story, "stabilize 2 3")

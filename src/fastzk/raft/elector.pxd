@@ -34,6 +34,8 @@ cdef class Elector:
     cdef long long _courtesy_ticks
     cdef bint _is_giving_way
     cdef bint _is_expecting
+    cdef bint _is_restarted
+    cdef long long _unanimous_ticks
     cdef Follower _follower
     cdef list _outbox
 

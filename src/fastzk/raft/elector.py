@@ -5,6 +5,10 @@ A follower that hears no leader for its (randomised) timeout first asks whether 
 nobody; a node that hears a live leader says no.  With a quorum's yes it opens the next epoch and asks for votes.  Nobody votes for
 a log that is behind its own.
 
+A node that starts may have an older copy of its log, and has forgotten what was committed last.  So until it has had a leader it
+sees to it that the longest log within reach wins, and not just one that a quorum accepts: it asks as soon as a shorter log does,
+and gives the others a moment to do the same.
+
 Rule: peer.py is what it belongs to, and has its other half: what a leader and its followers say to each other.  What is sent goes
 into the outbox that both share."""
 
@@ -70,8 +74,14 @@ class Elector:
         self._is_giving_way = False
         # It has voted for another one, and nothing has happened since: that one may have won.
         self._is_expecting = False
+        # It has started with a log, and has had no leader since.
+        self._is_restarted = log.last_index > 0
+        # For so many ticks a pre-candidate wants the yes of every voter: a longer log may still ask.
+        self._unanimous_ticks = 0
         self._outbox: Outbox = []
         self._rest()
+        if self._is_restarted:  # who is away does not make the first election later
+            self._timeout_ticks -= self._courtesy_ticks
         if self.may_campaign and self.quorum.voters == (node_id,):
             self._campaign()
 
@@ -104,6 +114,8 @@ class Elector:
             if self._is_giving_way and self._silent_ticks >= self._courtesy_ticks:
                 self._is_giving_way = False
                 self._count_votes()
+            elif self._silent_ticks == self._unanimous_ticks:
+                self._count_votes()
             self._ask_for_votes()
 
     def _on_vote(self, vote: Vote) -> None:
@@ -134,6 +146,8 @@ class Elector:
             # It has led this epoch, and does so no more.
             self._look_for_leader()
         mine = (self._log.last_epoch, self._log.last_index, self.node_id)
+        if self._is_restarted and (vote.last_epoch, vote.last_index) > mine[:2]:
+            self._unanimous_ticks = 2 * self._courtesy_ticks  # that one may wait, too
         is_rival = self.role is Role.PRE_CANDIDATE and vote.epoch > self.epoch
         if is_rival and self._silent_ticks < self._courtesy_ticks:
             # Two that ask at once would split the votes: the greater one answers later, the lesser one waits a moment.
@@ -146,6 +160,9 @@ class Elector:
         is_leader_alive = is_leader_alive or (self._is_expecting and self._silent_ticks < self._courtesy_ticks)
         is_granted = self.is_sound and vote.epoch > self.epoch and not is_leader_alive and self._is_up_to_date(vote)
         self._answer(vote, vote.epoch if is_granted else self.epoch, is_granted)
+        is_idle = self.role is Role.FOLLOWER and not is_leader_alive
+        if self._is_restarted and is_idle and (vote.last_epoch, vote.last_index) < mine[:2] and self.may_campaign:
+            self._pre_campaign()
 
     def _answer(self, vote: Vote, epoch: int, is_granted: bool) -> None:
         self._outbox.append((vote.sender, VoteReply(self.node_id, epoch, is_granted, vote.is_pre, asker=vote.directory)))
@@ -202,7 +219,8 @@ class Elector:
         if tally is Tally.LOST or (tally is Tally.WON and self.missing_index):
             self._follow(self.epoch, None)  # refused, or it has heard meanwhile of what it lacks
         elif tally is Tally.WON and self.role is Role.PRE_CANDIDATE:
-            if not self._is_giving_way:
+            is_unanimous = all(map(self._votes.get, self.quorum.voters))
+            if not self._is_giving_way and (is_unanimous or self._silent_ticks >= self._unanimous_ticks):
                 self._campaign()
         elif tally is Tally.WON:
             self._lead()
@@ -219,6 +237,7 @@ class Elector:
         self._follow(self.epoch, None)
         self.role = Role.PRE_CANDIDATE
         self._is_giving_way = False
+        self._unanimous_ticks = self._courtesy_ticks if self._is_restarted else 0
         self._votes = {self.node_id: True}
         self._ask_for_votes()
         self._count_votes()
@@ -260,7 +279,7 @@ class Elector:
         # Nobody leads an epoch twice.
         self._given = {}
         self._leader = Leader(self.node_id, self.epoch, self._log, self._limits, self.confirmed)
-        self._is_new_leader = True
+        self._is_new_leader, self._is_restarted = True, False
 
     def _follow(self, epoch: int, leader_id: int | None) -> None:
         """Becomes a follower, of leader_id if it is known."""
@@ -272,6 +291,7 @@ class Elector:
             self._follower.begin_epoch()
         self.role = Role.FOLLOWER
         self.leader_id = leader_id
+        self._is_restarted = self._is_restarted and leader_id is None
         self._leader = None
         self._is_new_leader = False
         self._rest()
