@@ -1,6 +1,7 @@
 """Goal: with its log on a disk of its own a node does all that it does otherwise, the log stays there, and so do others' files.
 
-Method: real nodes whose DATA/log is a link to another file system, or a mount point, with the lost+found of a new volume."""
+Method: real nodes whose DATA/log is a link to another file system, or a mount point, with the lost+found of a new volume.  A
+container's volumes often lie on one file system, where no device's number tells them apart."""
 
 import os
 import shutil
@@ -22,21 +23,22 @@ FASTZK = Path(sys.executable).with_name("fastzk")
 
 
 @pytest.fixture
-def volume(disk: Path) -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as name:
-        assert os.stat(name).st_dev != disk.stat().st_dev
+def volume(disk: Path, request: pytest.FixtureRequest) -> Iterator[Path]:
+    is_near = getattr(request, "param", "") == "same device"
+    with tempfile.TemporaryDirectory(dir=disk if is_near else "/dev/shm") as name:
+        assert (os.stat(name).st_dev == disk.stat().st_dev) == is_near
         Path(name, "lost+found").mkdir()
         yield Path(name)
 
 
-def put_apart(node: Node, volume: Path, how: str = "link") -> None:
+def put_apart(node: Node, volume: Path, how: str = "link", name: str = "log") -> None:
     node.data_dir.mkdir(parents=True)
-    log = node.data_dir / "log"
+    place = node.data_dir / name
     if how == "link":
-        log.symlink_to(os.path.relpath(volume, node.data_dir.resolve()))
+        place.symlink_to(os.path.relpath(volume, node.data_dir.resolve()))
         return
-    log.mkdir()
-    node.prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"', str(volume), str(log)]
+    place.mkdir()
+    node.prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"', str(volume), str(place)]
     if (tried := run(node, "true")).returncode:
         pytest.skip(f"only root can mount: {tried.stderr}")
 
@@ -127,6 +129,7 @@ def test_a_copy_with_the_same_link_does_not_write_beside_its_node(disk: Path, vo
         assert f"{copy}/log: in use by another process" in run(node, *node_command(), "recover", "--yes", "--data-dir", copy).stderr
 
 
+@pytest.mark.parametrize("volume", ["other device", "same device"], indirect=True)
 def test_a_volume_that_is_not_mounted_is_not_taken_for_an_empty_log(disk: Path, volume: Path) -> None:
     """After a power failure: nothing else shows that there were writes behind a snapshot of the last seconds."""
     ensemble = Ensemble(1, disk, ["--snapshot-entries", "20"])
@@ -148,3 +151,28 @@ def test_a_volume_that_is_not_mounted_is_not_taken_for_an_empty_log(disk: Path, 
         (node.data_dir / "mounted").unlink()
         ensemble.restart(node)
         assert names(node) == {"last"}
+
+
+def test_a_directory_that_is_mounted_on_itself_is_no_volume(disk: Path) -> None:
+    """So systemd's ReadWritePaths has it, for the node and not for an operator's commands."""
+    ensemble = Ensemble(1, disk)
+    (node,) = ensemble.nodes
+    put_apart(node, node.data_dir / "log", "mount")
+    with ensemble:
+        assert node.stop() == 0
+        node.prefix = []
+        done = run(node, FASTZK, "backup", node.data_dir, node.home / "backup")
+        assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("volume", ["other device", "same device"], indirect=True)
+def test_recover_does_not_begin_where_it_could_not_set_the_snapshots_aside(disk: Path, volume: Path) -> None:
+    ensemble = Ensemble(1, disk)
+    (node,) = ensemble.nodes
+    put_apart(node, volume, "mount", "snapshots")
+    with ensemble:
+        assert node.stop() == 0
+        before = sorted(os.listdir(node.data_dir))
+        done = run(node, *node_command(), "recover", "--yes", "--data-dir", node.data_dir)
+        assert "snapshots: is a mount point, and cannot be set aside" in done.stderr
+        assert sorted(os.listdir(node.data_dir)) == before

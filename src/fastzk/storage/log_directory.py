@@ -7,6 +7,7 @@ import os
 
 from fastzk.storage.broken_links import broken_link
 from fastzk.storage.disk import COPY_PREFIX, Disk, RealDisk
+from fastzk.storage.mounts import is_volume
 from fastzk.storage.segments import FREE_PREFIX, NAME_PREFIX
 
 LOG_NAME = "log"
@@ -33,14 +34,14 @@ def absent_volume(data_dir: str) -> str:
     log, note = f"{data_dir}/{LOG_NAME}", f"{data_dir}/{MOUNTED_NAME}"
     if broken := broken_link(log, f"{data_dir}/snapshots"):
         return broken
-    if os.path.isdir(log) and RealDisk().exists(note) and not _is_mounted(log):  # what a mount has covered may be an old log
+    if os.path.isdir(log) and RealDisk().exists(note) and not is_volume(log):  # what a mount has covered may be an old log
         return f"{log}: was a mount point, and nothing is mounted there now; mount it, or remove {note} if the log is moved or lost"
     return ""
 
 
 def note_volume(data_dir: str) -> None:
     """Writes down whether the log is a mount point.  Raises OSError."""
-    set_note(RealDisk(), data_dir, MOUNTED_NAME, is_so=_is_mounted(f"{data_dir}/{LOG_NAME}"))
+    set_note(RealDisk(), data_dir, MOUNTED_NAME, is_so=is_volume(f"{data_dir}/{LOG_NAME}"))
 
 
 def set_note(disk: Disk, directory: str, name: str, *, is_so: bool) -> None:
@@ -53,7 +54,3 @@ def set_note(disk: Disk, directory: str, name: str, *, is_so: bool) -> None:
         disk.remove(note)
     if is_so or is_there:
         disk.sync_dir(directory)
-
-
-def _is_mounted(log: str) -> bool:
-    return os.path.ismount(os.path.realpath(log))

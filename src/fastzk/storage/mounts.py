@@ -1,4 +1,4 @@
-"""Which file system holds a directory, and whether it is known to lose what was synced."""
+"""Which mount holds a directory, and whether it is known to lose what was synced."""
 
 import os
 import re
@@ -19,6 +19,7 @@ class Mount:
     point: str = ""
     kind: str = ""
     options: frozenset[str] = frozenset()
+    root: str = ""  # the directory of its file system that is seen at `point`
 
 
 def mount_of(path: str | Path) -> Mount:
@@ -32,9 +33,28 @@ def mount_of(path: str | Path) -> Mount:
     for line in Path("/proc/self/mountinfo").read_bytes().split(b"\n"):
         if line.partition(b" ")[0] in numbers:
             where, _, what = os.fsdecode(line).partition(" - ")
-            (_, _, device, _, point, *_), (kind, *_, options) = where.split(" "), what.split(" ")
-            return Mount(device, _unescaped(point), kind, frozenset(map(_unescaped, options.split(","))))
+            (_, _, device, root, point, *_), (kind, *_, options) = where.split(" "), what.split(" ")
+            return Mount(device, _unescaped(point), kind, frozenset(map(_unescaped, options.split(","))), _unescaped(root))
     return Mount()
+
+
+def is_mount_point(path: str | Path) -> bool:
+    """os.path.ismount() goes by devices, and misses a volume that is bound from the same one.  A link to one is none."""
+    with suppress(OSError):  # /proc is hidden
+        if not os.path.islink(path) and mount_of(path).point == os.path.realpath(path):
+            return True
+    return os.path.ismount(path)
+
+
+def is_volume(path: str | Path) -> bool:
+    """Whether it leads to a mount that covers another directory.  A unit's ReadWritePaths mounts one on itself."""
+    place = Path(os.path.realpath(path))
+    if os.path.ismount(place):
+        return True
+    if not is_mount_point(place):
+        return False
+    below = mount_of(place.parent)
+    return Path(mount_of(place).root) != Path(below.root, os.path.relpath(place, below.point or "/"))
 
 
 def _unescaped(field: str) -> str:

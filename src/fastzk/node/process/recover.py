@@ -17,6 +17,7 @@ from fastzk.state.members import NOWHERE, Member, Members
 from fastzk.storage.checked import TextDamaged
 from fastzk.storage.data_directory import LOG_NAME, SNAPSHOTS_NAME, IdentityError, claimed
 from fastzk.storage.disk import RealDisk
+from fastzk.storage.mounts import is_mount_point
 from fastzk.storage.new_history import begin_history, finish, write_directory
 from fastzk.storage.permissions import check_writable, why_denied
 from fastzk.storage.segments import LogDamaged
@@ -78,7 +79,7 @@ def _check_movable(path: str) -> None:
     """Raises IdentityError or OSError where it would end half done: to move a directory is to write its `..`."""
     snapshots = f"{path}/{SNAPSHOTS_NAME}"
     check_writable(f"{path}/{LOG_NAME}")
-    if os.path.ismount(snapshots):
+    if is_mount_point(snapshots):
         raise IdentityError(f"{snapshots}: is a mount point, and cannot be set aside; put a copy in its place. Nothing was changed")
     if not os.path.islink(snapshots):
         check_writable(snapshots)
