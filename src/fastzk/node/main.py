@@ -14,8 +14,6 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # numpy must not start threads in a process that forks
-
 from fastzk import defs, limits
 from fastzk.addresses import TLS_SCHEMES, ZOOKEEPER_SCHEMES
 from fastzk.config import (

@@ -30,6 +30,7 @@ COPY_BYTES = 1 << 20
 FETCH_BYTES_MIN = 4 << 20  # a smaller file is read too soon for a thread to help
 BLOCK_BYTES = 512  # of st_blocks, whatever the file system has (stat(2))
 
+HAS_NO_SYNC = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP)  # not EROFS, which ext4 answers once its disk has failed
 _UNSYNCED = (
     "the file system syncs no directories, so that a power failure could take whole files of acknowledged writes; "
     "keep the data on another one, such as ext4 on a disk of this machine"
@@ -263,7 +264,7 @@ class RealDisk:
                 try:
                     os.fsync(fd)
                 except OSError as error:
-                    if error.errno in (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP):
+                    if error.errno in HAS_NO_SYNC:
                         raise OSError(error.errno, _UNSYNCED) from error
                     raise
         finally:

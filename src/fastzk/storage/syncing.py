@@ -2,15 +2,12 @@
 
 `cp`, `mv`, `tar` and `mkdir` sync nothing, and Linux takes half a minute before it does."""
 
-import errno
 import os
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from fastzk.storage.disk import RealDisk
-
-_HAS_NO_SYNC = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP)  # not EROFS, which ext4 answers once its disk has failed
+from fastzk.storage.disk import HAS_NO_SYNC, RealDisk
 
 
 def sync(fd: int) -> None:
@@ -18,7 +15,7 @@ def sync(fd: int) -> None:
     try:
         os.fsync(fd)
     except OSError as error:
-        if error.errno not in _HAS_NO_SYNC:
+        if error.errno not in HAS_NO_SYNC:
             raise
 
 
