@@ -82,7 +82,7 @@ ANIMALS = (
         "fastzk/storage/log.py",
         "removed = [s for s in reversed(log.segments) if s > (end.last_index if is_gone else segment)]",
         "removed = []",
-        "deposed",
+        "superseded",
     ),
     Animal(
         10,

@@ -61,6 +61,7 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("old_copy", 0.0),
     ("overtaking", 0.0),
     ("deposed", 0.0),
+    ("superseded", 0.0),
     ("heard_late", 0.0),
     ("moved", 0.0),
     ("written_over", 0.0),
@@ -73,6 +74,7 @@ ASKED = (
     "mute",
     "outlived",
     "deposed",
+    "superseded",
     "lagging_copy",
     "lagging_rot",
     "heard_late",
@@ -154,6 +156,7 @@ class Draw:
     old_copy: float = 0.0
     overtaking: float = 0.0
     deposed: float = 0.0
+    superseded: float = 0.0
     heard_late: float = 0.0
     moved: float = 0.0
     written_over: float = 0.0
@@ -301,6 +304,10 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
     if drawn.deposed:
         # What the others commit meanwhile is less than what the old leader took, and in a snapshot already.
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 2_000
+        drawn.client_pause_us, drawn.client_window, drawn.client_burst = 200_000, 30, 20
+    if drawn.superseded:
+        # No snapshot takes the place of what the old leader took, which fills several segments.
+        drawn.pace, drawn.segment_bytes_max = SnapshotPace(), 600
         drawn.client_pause_us, drawn.client_window, drawn.client_burst = 200_000, 30, 20
     if drawn.heard_late:
         drawn.voters = 3  # of more, no follower commits by itself

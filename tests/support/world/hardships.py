@@ -15,6 +15,7 @@ ones hide.
     lagging copy    the same while another node lags and the leader is cut off
     lagging rot     a byte of a node's log changes, likewise
     deposed         a leader is cut off, and goes on taking writes; the others elect another one, and take snapshots soon
+    superseded      the same without snapshots: its log is cut, across segments
     overtaking      a node loses its disk, and the others take snapshots sooner than it can fetch one
     written over    logs go on in the files of their old segments all the time, and the power goes while they do
     cleaned up      segments and snapshots are removed under a running node
@@ -80,6 +81,7 @@ class Hardships:
             ("lagging rot", draw.lagging_rot, partial(self._while_one_lags, lambda host: partial(self._rot, host))),
             ("overtaking", draw.overtaking, self._overtake),
             ("deposed", draw.deposed, self._depose),
+            ("superseded", draw.superseded, self._depose),
             ("heard late", draw.heard_late, self._hear_late),
             ("moved", draw.moved, self._move),
             ("written over", draw.written_over, self._tear),

@@ -6,6 +6,7 @@ Rule: a node knows the time and the world through its ports only; everything it 
 
 from __future__ import annotations
 
+import errno
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -226,6 +227,9 @@ class Host:
         """The process ends by itself, with a reason; its disk stays as it is."""
         self.world.trace.line(f"{self.node_id} ends: {type(error).__name__}: {error}")
         self.world.count(f"ends: {type(error).__name__}")
+        code = error.code if isinstance(error, LogFailed) else getattr(error, "errno", None)
+        if code in (errno.EEXIST, errno.ENOENT) and self.node_id not in self.world.lossy:
+            raise Violation(f"C15: node {self.node_id} ends for files that nobody else has touched: {error}")
         self._down("by itself", has_power=True)
 
     def leave(self) -> None:
