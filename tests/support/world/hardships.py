@@ -161,12 +161,9 @@ class Hardships:
         self._after(time_us, self._part_two_ways, leader.node_id, [*others, host.node_id], self._random.randrange(*LONG_US))
 
     def _part_two_ways(self, one: int, others: list[int], time_us: int) -> None:
-        world = self._world
         for other in others:
-            world.block(one, other, time_us)
-            world.block(other, one, time_us)
-        for node_id in world.lossy.intersection(world.unnoticed_us):  # who knows that its copy is old may be out of reach
-            world.unnoticed_us[node_id] = max(world.unnoticed_us[node_id], world.parted_us + NOTICED_US)
+            self._world.block(one, other, time_us)
+            self._world.block(other, one, time_us)
 
     def _put_back(self, host: ToughHost, uid: int, files: dict[str, bytes]) -> None:
         if self._world.hosts[host.node_id] is not host or not self._nemesis.may_lose(host):
