@@ -11,7 +11,8 @@ Rule: what one node says of itself no other passes on, so that no error outlives
             512 + n  the leader's: for so many milliseconds it has not heard node n, which may hear it
             1024     of a new one: the last entry of the backup that it begins with (state/founding.py)
             1025     how large a tree it has memory for, and 1026 whether its disk is full (node/engine/agreed_room.py)
-            1027     the version of the last members that it knows to be committed, unless that is 0"""
+            1027     the version of the last members that it knows to be committed, unless that is 0
+            1028     1, while it writes a snapshot and its turn for that lasts (node/engine/snapshots.py)"""
 
 from __future__ import annotations
 
@@ -25,6 +26,7 @@ CONFIRMED = LACKS = 256
 UNHEARD = 512
 BASE = 1024
 MEMBERS_VERSION = 1027
+WRITES_SNAPSHOT = 1028
 
 
 @dataclass(slots=True)

@@ -49,13 +49,18 @@ RAFT_KINDS = (VOTE, VOTE_REPLY, APPEND, APPEND_REPLY, SYNCED)
 Envelope = tuple[int, int, int, int, list[bytes]]  # uid, history, incarnation, sequence, parts
 
 
+def address_of(node_id: int) -> Address:
+    """Where other nodes reach one: each is on a host of its own."""
+    return Address(f"127.0.0.{node_id}", 2880 + node_id)
+
+
 class Host:
     """A node: what is up while it is up, and the disk that stays.  It is the core's ports, too."""
 
     def __init__(self, world: Simulation, node_id: int, peers: dict[int, Address]) -> None:
         self.world = world
         self.node_id = node_id
-        self.address = Address("127.0.0.1", 2880 + node_id)
+        self.address = address_of(node_id)
         draw = world.draw
         self.config = NodeConfig(
             node_id,

@@ -22,7 +22,6 @@ from random import Random
 from fastzk import limits
 from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.reads import answer
-from fastzk.config import Address
 from fastzk.node.engine import fetching
 from fastzk.raft.membership import Membership
 from fastzk.raft.messages import AppendReply, Range, Synced
@@ -38,7 +37,7 @@ from support.world.faults import Nemesis
 from support.world.frames import EXISTS, GET_CHILDREN2, GET_DATA, SET_DATA, set_data, sorted_names
 from support.world.hardships import NOTICED_US
 from support.world.judge import CLOSE_SESSION, Judge
-from support.world.node import Envelope, Host
+from support.world.node import Envelope, Host, address_of
 from support.world.quorums import Quorums
 from support.world.tough_host import ToughHost
 from support.world.vigil import Vigil
@@ -98,7 +97,7 @@ class Simulation:
         self.unnoticed_us: dict[int, int] = {}
         # When a leader was last the only voter, and when the newest one began.
         self._alone_us = self._led_us = 0
-        peers = {node_id: Address("127.0.0.1", 2880 + node_id) for node_id in node_ids}
+        peers = {node_id: address_of(node_id) for node_id in node_ids}
         self.hosts = {node_id: ToughHost(self, node_id, peers if len(peers) > 1 else {}) for node_id in node_ids}
         # Empty directories that were given the number of a node that lives, and by whom they are reached in its place: (from, to).
         self.twins: dict[int, ToughHost] = {}

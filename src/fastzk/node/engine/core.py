@@ -128,6 +128,7 @@ class NodeCore:
             self._peer_addresses,
             self._logged_members,
             self.history,
+            self.snapshots,
         )
         self.leader_duties = LeaderDuties(
             self._config,

@@ -20,10 +20,11 @@ from fastzk.node.engine.peer_addresses import PeerAddresses
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.silence import Silence
+from fastzk.node.engine.snapshots import Snapshots
 from fastzk.node.engine.worker_updates import WorkerUpdates
 from fastzk.raft.peer import HistoriesDiffer, Peer
 from fastzk.state.founding import SoundState
-from fastzk.state.known_directories import MEMBERS_VERSION, UNHEARD
+from fastzk.state.known_directories import MEMBERS_VERSION, UNHEARD, WRITES_SNAPSHOT
 from fastzk.wire.ensemble import Present
 
 
@@ -43,6 +44,7 @@ class Presence:
         peer_addresses: PeerAddresses,
         logged_members: LoggedMembers,
         history: LogHistory,
+        snapshots: Snapshots,
     ) -> None:
         self._node_id = config.node_id
         self._nodes, self._random = world.nodes, world.random
@@ -55,6 +57,7 @@ class Presence:
         self._peer_addresses = peer_addresses
         self._logged_members = logged_members
         self._history = history
+        self._snapshots = snapshots
         doors = client_address(config)
         self._doors, self._one_door = str(doors), str(doors.named or doors.zk or "")
         self._address = str(config.peers.get(config.node_id) or "")
@@ -73,6 +76,8 @@ class Presence:
         facts = dict(self._agreed_room.facts())
         if version := self._logged_members.version_at(self._rejoining.confirmed_index):
             facts[MEMBERS_VERSION] = version
+        if self._snapshots.is_writing and self._snapshots.is_within_turn(len(self._peer.membership.voters)):
+            facts[WRITES_SNAPSHOT] = 1
         return self._rejoining.present(doors, self._address, self._silence.told, facts)
 
     def on_message(self, sender: int, present: Present, now_ms: int) -> None:
@@ -82,6 +87,8 @@ class Presence:
         if are_doors(present.client_address) or sender in self._nodes.former():
             self._housekeeping.on_client_address(sender, present.client_address)
         self._agreed_room.on_message(sender, facts, now_ms)
+        if WRITES_SNAPSHOT in facts:
+            self._hear_of_snapshot(sender)
         self._rejoining.on_message(sender, present, self._random.getrandbits(64) | 1, self._peer)
         if sender == self._peer.leader_id:
             self._worker_updates.hear_silence(facts.get(UNHEARD + self._node_id, 0), now_ms)
@@ -89,6 +96,16 @@ class Presence:
             self.tell(sender)
         is_taking_over = self._rejoining.is_taking_over(self._logged_members.in_force)
         self._peer_addresses.on_message(sender, present.address, now_ms, is_taking_over=is_taking_over)
+
+    def _hear_of_snapshot(self, sender: int) -> None:
+        """Of two voters the one with the lower number keeps its turn.
+
+        Where each write needs both, or they are on one host and may share its disk, they had better be slow at the same time."""
+        members = self._logged_members.in_force
+        voters, addresses = members.membership.voters, members.addresses
+        is_first = len(voters) > 2 and sender < self._node_id and sender in voters and self._node_id in voters
+        if is_first and addresses[sender].folded.host != addresses[self._node_id].folded.host:
+            self._snapshots.give_way(sender, len(voters))
 
     def _refuse_to_be_a_copy(self, sender: int, version: int) -> None:
         """Nothing is committed without the disk of a node that decides alone: if later members are, this is not that disk."""

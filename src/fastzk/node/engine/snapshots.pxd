@@ -36,5 +36,8 @@ cdef class Snapshots:
     cdef object _files
     cdef readonly set removed
     cdef set _held
+    cdef set _met
+    cdef long long _voter_count
+    cdef bint _has_skipped
 
     cpdef bint is_due_after(self, Range batch) except -1

@@ -1,10 +1,12 @@
 """Snapshots of a node: when one is taken, and which are kept.
 
-    due       after so many entries, bytes or blocks of log since the last one; the same everywhere, since the log is.
-              Where the disk is short of room after less, and after deletes
+    due       after so many entries, bytes or blocks of log since the last one.  After less where the disk is short of room, after
+              deletes, and once where another voter was writing one at the same time
     taken     from the arena as it is at the end of a block, by a thread (or a simulation) that does the job step by step
     kept      the last few, what somebody fetches (sharing.py), and the log behind the oldest of them; the rest is removed
 
+Rule: voters take turns, so that a quorum's disks have only the log to write.  None waits for its turn: a start would have more
+to apply.
 Rule: nothing is kept for a fetch where there is just room for the next snapshot: a follower's trouble must not stop its leader.
 Rule: a snapshot that cannot be written is given up, and said; the log is kept on.
 Rule: nothing is removed for a snapshot only because its name is there: that may not be on the disk yet, and what stands before a
@@ -110,6 +112,27 @@ class Snapshots:
         self.removed: set[int] = set()
         # Of those that are kept for others, who fetch them.
         self._held: set[int] = set()
+        # Voters that this one gives way to, and that were writing theirs beside the one under way; of how many in all.
+        self._met: set[int] = set()
+        self._voter_count = 0
+        self._has_skipped = False  # one was due while that was under way
+
+    @property
+    def is_writing(self) -> bool:
+        """Whether one takes the disk's time now."""
+        return self._run is not None and not self._run.is_done
+
+    def is_within_turn(self, voter_count: int) -> bool:
+        """Whether less than one voter's share of the log between two has come since the last one began."""
+        pace, of = self._pace, voter_count
+        is_early = of * self._entries < pace.entries and of * self._bytes < pace.log_bytes and of * self._blocks < pace.blocks
+        return is_early and not self._has_skipped
+
+    def give_way(self, node_id: int, voter_count: int) -> None:
+        """Another voter is writing one, and keeps its turn."""
+        if self.is_writing:
+            self._met.add(node_id)
+            self._voter_count = voter_count
 
     def is_due_after(self, batch: Range) -> bool:
         """A batch was applied.  Whether a snapshot is to be taken now."""
@@ -123,6 +146,7 @@ class Snapshots:
         if self._entries < pace.entries and self._bytes < pace.log_bytes and self._blocks < pace.blocks:
             return False
         self._entries = self._bytes = self._blocks = 0
+        self._has_skipped = self._run is not None
         return self._run is None
 
     def replace(self, unreadable: Collection[int], now_ms: int) -> None:
@@ -176,7 +200,8 @@ class Snapshots:
     def _begin(self, end: End, history: int, members: Members) -> None:
         self._arena.pin()
         self._begun_bytes = self._most_bytes = snapshot_bytes(self._arena)
-        self._has_shrunk = False
+        self._has_shrunk = self._has_skipped = False
+        self._met.clear()
         encoder = SnapshotEncoder(self._arena, limits.SNAPSHOT_CHUNK_BYTES)
         chain = self._machine.digest_chain.to_bytes(CHAIN_BYTES, "little")
         meta = meta_of(encoder, end, history=history, membership=members.encode(), chain=chain)
@@ -205,8 +230,17 @@ class Snapshots:
             logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
             self._is_purge_due, self.newest_index = True, self._job.meta.index
             self.written_count += 1
+            self._move_turn()
         self._job = self._run = None
         self._writer.keep_free(0)
+
+    def _move_turn(self) -> None:
+        """The next one is due a turn earlier for each that was met.  One that is longer than a turn would meet them anywhere."""
+        pace, places, of = self._pace, len(self._met), self._voter_count
+        if places and self.is_within_turn(of) and not self._thrifty_bytes:
+            self._entries += pace.entries * places // of
+            self._bytes += pace.log_bytes * places // of
+            self._blocks += pace.blocks * places // of
 
     def _purge(self, fetched: Collection[int]) -> bool:
         """Removes the snapshots that are too many, and the log behind those that are kept."""
