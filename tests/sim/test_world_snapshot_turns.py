@@ -3,7 +3,7 @@
 Method: a calm simulated ensemble (calm.py) with a steady writer, whose snapshots take as long as a large tree's do.  After each
 write a look at who is writing one."""
 
-from collections import Counter, defaultdict
+from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
 
@@ -16,7 +16,6 @@ from fastzk.addresses import Address
 from fastzk.config import NodeConfig
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.raft.membership import Membership
-from support.world.disk_threads import SimSnapshotRun
 from support.world.draw import Draw
 
 RATE = 4  # writes a second, a block each
@@ -27,19 +26,11 @@ BY_ENTRIES = SnapshotPace(entries=PACE)
 
 
 class Turns(Calm):
-    def __init__(self, patch: pytest.MonkeyPatch, took_s: float = 3, pace: SnapshotPace = BY_ENTRIES, **drawn: int) -> None:
+    def __init__(self, took_s: float = 3, pace: SnapshotPace = BY_ENTRIES, voters: int = 3, observers: int = 0) -> None:
         def change(draw: Draw) -> None:
-            draw.pace, draw.segment_bytes_max = pace, 3000
-            for name, value in drawn.items():
-                setattr(draw, name, value)
+            draw.long_snapshots, draw.pace, draw.segment_bytes_max = took_s, pace, 3000
+            draw.voters, draw.observers = voters, observers
 
-        def begin_late(run: SimSnapshotRun) -> None:
-            self.heap.after(0 if run in begun else int(self.took_s[run._host.node_id] * 1_000_000), run._step)
-            begun.add(run)
-
-        self.took_s: dict[int, float] = defaultdict(lambda: took_s)  # by node
-        begun: set[SimSnapshotRun] = set()
-        patch.setattr(SimSnapshotRun, "_plan", begin_late)
         super().__init__(change)
         self.indexes: dict[int, list[int]] = {node_id: [0] for node_id in self.hosts}
 
@@ -72,8 +63,8 @@ def alone(*node_ids: int) -> set[tuple[int, ...]]:
         pytest.param(SnapshotPace(log_bytes=PACE * BLOCK_BYTES), id="bytes", marks=pytest.mark.thorough),
     ],
 )
-def test_who_have_met_once_take_turns_and_write_no_more_than_before(monkeypatch: pytest.MonkeyPatch, pace: SnapshotPace) -> None:
-    world = Turns(monkeypatch, pace=pace)
+def test_who_have_met_once_take_turns_and_write_no_more_than_before(pace: SnapshotPace) -> None:
+    world = Turns(pace=pace)
     world.go_on(1)
     assert world.go_on(1)[1, 2, 3]
     assert set(world.go_on(2)) == alone(1, 2, 3)
@@ -81,8 +72,8 @@ def test_who_have_met_once_take_turns_and_write_no_more_than_before(monkeypatch:
 
 
 @pytest.mark.thorough
-def test_five_do_too_and_an_observer_gives_way_to_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Turns(monkeypatch, voters=5, observers=1)
+def test_five_do_too_and_an_observer_gives_way_to_nobody() -> None:
+    world = Turns(voters=5, observers=1)
     world.go_on(2)
     assert set(world.go_on(1)) == {*alone(2, 3, 4, 5), (1, 6)}
 
@@ -93,14 +84,14 @@ def test_nobody_gives_way_to_an_observer(monkeypatch: pytest.MonkeyPatch) -> Non
 
     monkeypatch.setattr(support.world.node, "NodeConfig", first_observes)
     monkeypatch.setattr(support.world.world, "Membership", lambda voters: Membership(voters[1:]))
-    world = Turns(monkeypatch, voters=4)
+    world = Turns(voters=4)
     world.go_on(2)
     assert set(world.go_on(1)) == {*alone(3, 4), (1, 2)}
 
 
 @pytest.mark.thorough
-def test_turns_outlast_a_restart_and_who_has_fetched_another_s_snapshot_finds_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Turns(monkeypatch, pace=SnapshotPace(entries=PACE, kept=1))
+def test_turns_outlast_a_restart_and_who_has_fetched_another_s_snapshot_finds_one() -> None:
+    world = Turns(pace=SnapshotPace(entries=PACE, kept=1))
     world.go_on(3)
     for host in world.hosts.values():
         host.crash("with all others")
@@ -116,28 +107,28 @@ def test_turns_outlast_a_restart_and_who_has_fetched_another_s_snapshot_finds_on
 
 
 @pytest.mark.parametrize(("took_s", "paces"), [(12, 1), (33, 2)], ids=["longer than a turn", "longer than all turns"])
-def test_snapshots_that_would_meet_anyway_come_no_sooner(monkeypatch: pytest.MonkeyPatch, took_s: float, paces: int) -> None:
-    world = Turns(monkeypatch, took_s)
+def test_snapshots_that_would_meet_anyway_come_no_sooner(took_s: float, paces: int) -> None:
+    world = Turns(took_s)
     world.go_on(5)
     assert world.between(3)[1] == paces * PACE
 
 
-def test_one_whose_snapshot_never_ends_is_given_way_to_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Turns(monkeypatch)
-    world.took_s[1] = 1000
+def test_one_whose_snapshot_never_ends_is_given_way_to_once() -> None:
+    world = Turns()
+    world.hosts[1].snapshot_us = 1_000_000_000
     world.go_on(4)
     assert [world.between(node_id)[1:4] for node_id in (2, 3)] == [[80, 120, 120], [40, 120, 120]]
 
 
-def test_one_whose_disk_is_short_of_room_keeps_its_own_pace(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Turns(monkeypatch)
+def test_one_whose_disk_is_short_of_room_keeps_its_own_pace() -> None:
+    world = Turns()
     world.hosts[3].disk.free_bytes = 400_000_000
     world.go_on(3)
     assert [world.between(node_id)[1] for node_id in (2, 3)] == [80, 120]
 
 
-def test_two_voters_stay_together(monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Turns(monkeypatch, voters=2)
+def test_two_voters_stay_together() -> None:
+    world = Turns(voters=2)
     world.go_on(3)
     assert world.between(1) == world.between(2) == [PACE, PACE]
 
@@ -146,6 +137,6 @@ def test_so_do_those_on_one_host(monkeypatch: pytest.MonkeyPatch) -> None:
     hosts = {1: "One.example", 2: "ONE.example.", 3: "other.example"}
     for module in (support.world.node, support.world.world):
         monkeypatch.setattr(module, "address_of", lambda node_id: Address(hosts[node_id], 2880 + node_id))
-    world = Turns(monkeypatch)
+    world = Turns()
     world.go_on(2)
     assert set(world.go_on(1)) == {(), (1, 2), (3,)}

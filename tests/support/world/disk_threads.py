@@ -24,10 +24,10 @@ class SimSnapshotRun:
         self._life = host.life
         self.error: Exception | None = None
         self.is_done = False
-        self._plan()
+        self._plan(host.snapshot_us)
 
-    def _plan(self) -> None:
-        self._host.world.heap.after(self._host.disk_time_us(), self._step)
+    def _plan(self, more_us: int = 0) -> None:
+        self._host.world.heap.after(self._host.disk_time_us() + more_us, self._step)
 
     def _step(self) -> None:
         host = self._host

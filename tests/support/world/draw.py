@@ -66,6 +66,7 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("moved", 0.0),
     ("written_over", 0.0),
     ("cleaned_up", 0.0),
+    ("long_snapshots", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
@@ -82,6 +83,7 @@ ASKED = (
     "written_over",
     "hurried",
     "cleaned_up",
+    "long_snapshots",
 )
 HARDSHIPS = (*DRAWN, *ASKED)
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
@@ -161,6 +163,7 @@ class Draw:
     moved: float = 0.0
     written_over: float = 0.0
     cleaned_up: float = 0.0
+    long_snapshots: float = 0.0  # seconds that each takes, as a large tree's does
     big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
@@ -319,6 +322,12 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.big_share = 0.14  # such data ends in zeros, as a sector does that was not written
     if drawn.cleaned_up:
         drawn.cleaned_up, drawn.crash, drawn.partition = 1.0, 0.2, 0.1
+    if drawn.long_snapshots:
+        # Voters hear of each other's, and take turns: who lags or has lost its disk meets snapshots of other indexes than its own.
+        drawn.long_snapshots, drawn.segment_bytes_max = random.uniform(0.5, 2.0), 3_000
+        drawn.pace = SnapshotPace(entries=100, kept=random.choice((1, 3)))
+        drawn.reads, drawn.readers, drawn.outage_us = 0.1, 0, random.choice((1_000_000, 10_000_000))
+        drawn.crash, drawn.wipe, drawn.bit_flip, drawn.partition = 0.1, 0.1, 0.05, 0.05
     if drawn.hurried:
         # Clients write again so soon that blocks wait for them, between faults that are over in a moment.
         drawn.network.delay_us, drawn.sync_us, drawn.outage_us, drawn.peer_limits = 100, 500, 50_000, Limits()

@@ -83,6 +83,7 @@ class Host:
         self.life = 1000 if node_id in getattr(world, "hosts", ()) else 0
         # What each step on its disk takes; 0: what the world has drawn.
         self.slow_us = 0
+        self.snapshot_us = int(draw.long_snapshots * 1_000_000)  # of each, besides its steps
         self.resumes_us = 0
         # What its disk has synced, also while it is down.
         self.last_log: SegmentLog | None = None
