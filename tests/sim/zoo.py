@@ -137,7 +137,7 @@ def table_row(animal: Animal) -> str:
     lengths, seeds, verdict = [], [], ""
     for start in RANGES:
         found = first_seed(animal, range(start, start + SEEDS_MAX))
-        if found is None and not lengths and str(animal.row) in ", ".join(mutant.row for mutant in MUTANTS).split(", "):
+        if found is None and not lengths and any((mutant.old, mutant.new) == (animal.old, animal.new) for mutant in MUTANTS):
             return f"| {animal.row} | {animal.name}: {animal.what} | *Raft* | | | |"
         lengths.append(SEEDS_MAX if found is None else found[0] - start + 1)
         seeds.append("none" if found is None else str(found[0]))
