@@ -1,15 +1,18 @@
-"""Goal: a node with many znodes and a long log answers soon after its start.
+"""Goal: a node with many znodes and a long log answers soon after its start, and blames nobody for the time that it takes.
 
 Method: a real node whose directory holds 200,000 znodes in a snapshot, 50,000 blocks of log and 10,000 of them still to be
 applied; killed and started three times.  The bound is for a machine that does much else, so it finds what grows with the square
 of something, or a wait for a timeout; `bench/scenarios/restart.py` measures."""
 
+import time
 from pathlib import Path
 
 import pytest
 
-from fastzk.testing.ensemble import Ensemble
+from fastzk.limits import LEADERLESS_MS_MIN, TOUCH_GRACE_MS
+from fastzk.testing.ensemble import Ensemble, wait_for
 from support.aged import first_read, grow
+from support.faults import HANG, Faults
 
 pytestmark = pytest.mark.process
 
@@ -26,3 +29,19 @@ def test_a_node_with_many_znodes_and_a_long_log_answers_soon(tmp_path: Path) -> 
             took_s = first_read(node)
             assert took_s < SECONDS
             node.kill9()
+
+
+def test_the_time_that_a_start_reads_for_is_none_without_a_leader(tmp_path: Path, shim: Path) -> None:
+    ensemble = Ensemble(3, tmp_path, ["--workers", "1"])
+    faults = {node.number: Faults(node, shim) for node in ensemble.nodes}
+    with ensemble:
+        node = ensemble.followers()[0]
+        node.kill9()
+        before = len(node.log_path.read_text())
+        faults[node.number].begin("read", "/log/log.", HANG)
+        node.start()
+        wait_for(faults[node.number].is_hanging, SECONDS, "it to read its log")
+        time.sleep((LEADERLESS_MS_MIN + TOUCH_GRACE_MS) / 1000 + 0.1)
+        faults[node.number].end()
+        ensemble.wait_all_serving()
+        assert "waits for a leader" not in node.log_path.read_text()[before:]

@@ -195,6 +195,7 @@ class Engine:
             logger.warning("%s", note)
         self._publish()  # before any worker serves: they see by these numbers that it stands still, once there are any
         gc.freeze()  # what is there by now stays: a full collection that went through it would stop all writes for milliseconds
+        core.worker_updates.begin(_monotonic_ms())
         try:
             while not (self._is_ending and core.may_end()):
                 self._turn()

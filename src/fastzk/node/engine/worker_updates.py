@@ -40,9 +40,7 @@ class WorkerUpdates:
         self._rejoining = rejoining
         self._log = log
         self._workers = workers
-        self._serving_state = ServingState(config.leaderless_ms_max, now_ms)
-        # Until then a leader that has not heard this node for too long speaks of the time in which it was down.
-        self._settled_ms = now_ms + config.leaderless_ms_max
+        self.begin(now_ms)
         self._has_said_alone = False
         self._has_said_late = False
         self._said_resumed_ms = 0
@@ -60,6 +58,12 @@ class WorkerUpdates:
         self._told_round = 0
         self._has_served = False
         machine.set_terse(True)
+
+    def begin(self, now_ms: int) -> None:
+        """Before the first turn: the node listens from now on.  It has missed no leader while it loaded a large tree."""
+        self._serving_state = ServingState(self._config.leaderless_ms_max, now_ms)
+        # Until then a leader that has not heard this node for too long speaks of the time in which it was down.
+        self._settled_ms = now_ms + self._config.leaderless_ms_max
 
     @property
     def is_unheard(self) -> bool:
