@@ -3,6 +3,7 @@
 Method: a calm simulated ensemble (calm.py) with a steady writer, whose snapshots take as long as a large tree's do.  After each
 write a look at who is writing one."""
 
+import logging
 from collections import Counter
 from dataclasses import replace
 from itertools import pairwise
@@ -120,11 +121,14 @@ def test_one_whose_snapshot_never_ends_is_given_way_to_once() -> None:
     assert [world.between(node_id)[1:4] for node_id in (2, 3)] == [[80, 120, 120], [40, 120, 120]]
 
 
-def test_one_whose_disk_is_short_of_room_keeps_its_own_pace() -> None:
+def test_who_moves_says_so_and_one_whose_disk_is_short_of_room_does_not_move(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO, "fastzk.snapshots")
     world = Turns()
     world.hosts[3].disk.free_bytes = 400_000_000
     world.go_on(3)
     assert [world.between(node_id)[1] for node_id in (2, 3)] == [80, 120]
+    said = [line for line in caplog.messages if "take turns" in line]
+    assert said == ["voters take turns at snapshots: this one has met that of node 1, so the next comes 1/3 of the way sooner"]
 
 
 def test_two_voters_stay_together() -> None:

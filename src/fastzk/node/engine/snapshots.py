@@ -241,6 +241,8 @@ class Snapshots:
             self._entries += pace.entries * places // of
             self._bytes += pace.log_bytes * places // of
             self._blocks += pace.blocks * places // of
+            text = "voters take turns at snapshots: this one has met that of node %s, so the next comes %d/%d of the way sooner"
+            logger.info(text, " and node ".join(map(str, sorted(self._met))), places, of)
 
     def _purge(self, fetched: Collection[int]) -> bool:
         """Removes the snapshots that are too many, and the log behind those that are kept."""
