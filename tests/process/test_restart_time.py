@@ -4,19 +4,22 @@ Method: a real node whose directory holds 200,000 znodes in a snapshot, 50,000 b
 applied; killed and started three times.  The bound is for a machine that does much else, so it finds what grows with the square
 of something, or a wait for a timeout; `bench/scenarios/restart.py` measures."""
 
-import time
 from pathlib import Path
 
 import pytest
 
-from fastzk.limits import LEADERLESS_MS_MIN, TOUCH_GRACE_MS
+from fastzk import Client
+from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.testing.ensemble import Ensemble, wait_for
+from fastzk.wire.records import Create
 from support.aged import first_read, grow
 from support.faults import HANG, Faults
+from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
 
 ZNODES, BLOCKS, BEHIND = 200_000, 50_000, 10_000
+EPHEMERAL = 1
 SECONDS = 15  # 0.6 when nothing else runs
 
 
@@ -32,16 +35,20 @@ def test_a_node_with_many_znodes_and_a_long_log_answers_soon(tmp_path: Path) -> 
 
 
 def test_the_time_that_a_start_reads_for_is_none_without_a_leader(tmp_path: Path, shim: Path) -> None:
+    """It takes as long as the shortest session lives: twice what a node waits for a leader before it says so."""
     ensemble = Ensemble(3, tmp_path, ["--workers", "1"])
     faults = {node.number: Faults(node, shim) for node in ensemble.nodes}
     with ensemble:
-        node = ensemble.followers()[0]
+        leader, node = ensemble.leader(), ensemble.followers()[0]
         node.kill9()
         before = len(node.log_path.read_text())
         faults[node.number].begin("read", "/log/log.", HANG)
         node.start()
         wait_for(faults[node.number].is_hanging, SECONDS, "it to read its log")
-        time.sleep((LEADERLESS_MS_MIN + TOUCH_GRACE_MS) / 1000 + 0.1)
+        with RawClient(leader.zk) as raw, Client(leader.native_host) as client:
+            raw.connect(timeout_ms=1)
+            assert raw.call(Create("/silent", b"", OPEN_ACL_UNSAFE, EPHEMERAL)).err == 0
+            wait_for(lambda: not client.exists("/silent"), SECONDS, "a silent session to end")
         faults[node.number].end()
         ensemble.wait_all_serving()
         assert "waits for a leader" not in node.log_path.read_text()[before:]
