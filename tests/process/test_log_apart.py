@@ -15,6 +15,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.testing.ensemble import Ensemble, Node, node_command, wait_for
+from support.copies import copy_while_it_runs
 
 pytestmark = pytest.mark.process
 
@@ -125,7 +126,7 @@ def test_a_copy_with_the_same_link_does_not_write_beside_its_node(disk: Path, vo
     (node,) = ensemble.nodes
     put_apart(node, volume)
     with ensemble:
-        copy = shutil.copytree(node.data_dir, node.home / "copy", symlinks=True, ignore=shutil.ignore_patterns("run"))
+        copy = copy_while_it_runs(node.data_dir, node.home / "copy")
         assert f"{copy}/log: in use by another process" in run(node, *node_command(), "recover", "--yes", "--data-dir", copy).stderr
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.testing.ensemble import Ensemble, wait_for
+from support.copies import copy_while_it_runs
 from support.faults import ORDINARY
 
 pytestmark = pytest.mark.process
@@ -98,7 +99,7 @@ def test_a_node_does_not_go_on_with_a_copy_of_its_directory(disk: Path, is_stopp
     with Ensemble(1, disk) as ensemble:
         (node,) = ensemble.nodes
         copy, former = node.data_dir.with_name("copy"), node.data_dir.with_name("former")
-        shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("run"))
+        copy_while_it_runs(node.data_dir, copy)
         with Client(node.native_host) as client:
             client.create("/behind the copy")
         node.data_dir.rename(former)
