@@ -23,6 +23,7 @@ from fastzk.bench.load import run as run_load
 from fastzk.node.admin.counter_page import SLOT_COUNTERS
 from fastzk.testing.ensemble import Node, monitored
 from figures import Book, Condition, Figure
+from support.descriptors import descriptor_of
 
 WORKERS = (1, 2)
 TURNS = 5
@@ -30,7 +31,7 @@ SECONDS = 3.0
 CONNECTIONS, WINDOW = 30, 50
 LINE_BYTES = 64
 COUNTER_BYTES = 8
-STATS_NAME = "memfd:fastzk-stats"
+STATS_NAME = "fastzk-stats"
 
 
 def run(book: Book, scale: float) -> None:
@@ -96,17 +97,13 @@ def writable_mappings(pid: int) -> list[str]:
 
 
 def page_of(node: Node) -> bytes:
-    """The node's page of counters as it is now.  Raises RuntimeError when none of its processes has one."""
+    """The node's page of counters as it is now.  Raises LookupError when it has none."""
     return descriptor_of_page(node).read_bytes()
 
 
 def descriptor_of_page(node: Node) -> Path:
     """Where the node's page of counters can be opened.  Raises as page_of()."""
-    for pid in node.pids():
-        for descriptor in Path(f"/proc/{pid}/fd").iterdir():
-            if STATS_NAME in os.readlink(descriptor):
-                return descriptor
-    raise RuntimeError(f"no process of node {node.number} has {STATS_NAME}")
+    return descriptor_of(node.worker_pids()[0], STATS_NAME)
 
 
 def lines_shared(before: bytes, after: bytes, first_byte: int = 0) -> int:

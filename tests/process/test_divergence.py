@@ -13,6 +13,7 @@ from kazoo.client import KazooClient
 from fastzk.node.engine.divergence import Diverged, DivergenceFile
 from fastzk.storage.disk import RealDisk
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from support.descriptors import descriptor_of
 
 PATTERN = b"a pattern that stands in no other place"
 SECONDS = 30
@@ -20,13 +21,7 @@ SECONDS = 30
 
 def change_a_byte(node: Node) -> None:
     """In the znode's data, in the memory that the node's processes share."""
-    pid = node.engine_pid()
-    for fd in Path(f"/proc/{pid}/fd").iterdir():
-        if "memfd:fastzk-arena" in os.readlink(fd):
-            break
-    else:
-        raise AssertionError("the engine has no arena")
-    with open(fd, "r+b", buffering=0) as memory:
+    with open(descriptor_of(node.engine_pid(), "fastzk-arena"), "r+b", buffering=0) as memory:
         place, end = -1, 0
         while place < 0:  # seeking raises OSError behind the last page that was touched; to read the others would take long
             begin = memory.seek(end, os.SEEK_DATA)

@@ -20,6 +20,7 @@ from fastzk.defs import ClientState
 from fastzk.errors import BadArgumentsError
 from fastzk.testing.ensemble import LOOPBACK, Address, Ensemble, wait_for
 from support.command import fastzk
+from support.descriptors import descriptor_of
 
 pytestmark = pytest.mark.process
 SECONDS = 120
@@ -119,7 +120,7 @@ def test_a_client_writes_and_reads_what_the_servers_take(ensemble: Ensemble, siz
 def test_the_rings_give_back_the_memory_of_a_burst(ensemble: Ensemble) -> None:
     """Writes fill the one to the engine, and reads between them, which the engine answers, the one from it."""
     node = ensemble.leader()
-    rings = next(fd for fd in Path(f"/proc/{node.engine_pid()}/fd").iterdir() if "fastzk-rings" in str(fd.resolve()))
+    rings = descriptor_of(node.engine_pid(), "fastzk-rings")
     at_rest = 2 * (len(node.pids()) - 2) * (132 << 10)  # two for each worker
     with Client(node.native_host) as client:
         client.set("/first", bytes(200_000))

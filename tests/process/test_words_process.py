@@ -17,6 +17,7 @@ from fastzk.defs import Xid
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, monitored, wait_for
 from fastzk.wire.records import Create, Exists, SetWatches, encode_request
+from support.descriptors import descriptor_of
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -103,9 +104,7 @@ def test_a_worker_that_does_not_answer_is_named(node: Node, clients: list[RawCli
 
 def stats_page(node: Node) -> StatsPage:
     """The page of counters that the node's processes share."""
-    descriptors = Path(f"/proc/{node.worker_pids()[0]}/fd")
-    path = next(each for each in descriptors.iterdir() if "memfd:fastzk-stats" in str(each.readlink()))
-    fd = os.open(path, os.O_RDWR)
+    fd = os.open(descriptor_of(node.worker_pids()[0], "fastzk-stats"), os.O_RDWR)
     try:
         return StatsPage(fd)
     finally:
