@@ -12,6 +12,7 @@ First perf samples everything, then py-spy one process after the other: it stops
 
 import argparse
 import contextlib
+import glob
 import re
 import sys
 import threading
@@ -64,7 +65,7 @@ def supervisor_of(directory: Path) -> int:
     """The first process of the node that holds a data directory's lock.  Raises LookupError."""
     lock = (directory / "lock").resolve()
     holders = set()
-    for fd in Path("/proc").glob("[0-9]*/fd/*"):
+    for fd in map(Path, glob.iglob("/proc/[0-9]*/fd/*")):  # Path.glob() raises where a process ends meanwhile
         with contextlib.suppress(OSError):
             if fd.readlink() == lock:
                 holders.add(int(fd.parts[2]))

@@ -6,6 +6,7 @@ difference.  Files are cut at many places, and many bytes are changed, one at a 
 import gzip
 import os
 import struct
+import subprocess
 import zlib
 from collections.abc import Callable
 from pathlib import Path
@@ -67,6 +68,20 @@ def test_the_log_of_a_server_that_runs_is_not_read(recorded: Path) -> None:
         pytest.raises(ValueError, match=rf"process {os.getpid()} writes to .*log\.24"),
     ):
         check_ended(files)
+
+
+def test_a_process_that_ends_while_writers_are_looked_for_is_none(recorded: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    scandir = os.scandir
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as other:
+
+        def scandir_too_late(path):
+            if str(path).rstrip("/") == f"/proc/{other.pid}/fd":
+                other.communicate()
+            return scandir(path)
+
+        monkeypatch.setattr(os, "scandir", scandir_too_late)
+        check_ended(find_files(str(recorded)))
+        assert other.returncode == 0, "it has ended just then"
 
 
 def test_copies_that_people_left_are_left_out(recorded: Path) -> None:

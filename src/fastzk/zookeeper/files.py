@@ -8,6 +8,7 @@ Rule: what is named otherwise is left out, and told: ZooKeeper would read copies
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 from dataclasses import dataclass, field
@@ -69,7 +70,7 @@ def find_files(data_dir: str, log_dir: str | None = None) -> Files:
 def check_ended(files: Files) -> None:
     """Raises ValueError when a process writes to the log, as far as this user sees that: what was read would soon be old."""
     logs = {os.path.realpath(path) for _, path in files.logs}
-    for link in Path("/proc").glob("[0-9]*/fd/*"):
+    for link in map(Path, glob.iglob("/proc/[0-9]*/fd/*")):  # Path.glob() raises where a process ends meanwhile
         try:
             if logs and os.readlink(link) in logs and _is_written(link):
                 text = f"process {link.parts[2]} writes to {os.readlink(link)}: stop all of ZooKeeper's servers first"
