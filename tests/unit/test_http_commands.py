@@ -5,16 +5,21 @@ them, with paths as hostile as clients can make them."""
 
 import dataclasses
 import json
+import os
 from pathlib import Path
 from typing import Any
 
 import pytest
 from node_facts import CONNECTION, FACTS, SESSIONS_PIECE, STRANGER, Told, as_json, packed
 
+from fastzk._core.tree.namespace import format_tree
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.http import command_lists
 from fastzk.node.http.command_fields import UnanswerableError
 from fastzk.node.http.commands import COMMANDS
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.snapshots import SnapshotStore
+from support.snapshots import new_arena, write
 
 BUFFERS = {"last_buffer_size": int, "min_buffer_size": int, "max_buffer_size": int}
 STATS = {
@@ -170,6 +175,18 @@ def test_who_is_who() -> None:
     assert answer("voting_view")["current_config"]["2"]["server_addresses"] == ["[fd00::2]:2881"]
     assert [each["sid"] for each in answer("observers")["observers"]] == [3]
     assert answer("zabstate")["zabstate"] == "broadcast"
+
+
+def test_the_last_snapshot_is_the_newest_that_can_be_read(tmp_path: Path) -> None:
+    facts = dataclasses.replace(LEADER, conf=[("dataDir", str(tmp_path))])
+    store = SnapshotStore(RealDisk(), str(tmp_path / "snapshots"))
+    os.symlink("removed since it was listed", store.path(9))
+    Path(store.path(8)).write_bytes(b"damaged")
+    assert answer("last_snapshot", facts) == {"zxid": "ffffffffffffffff", "timestamp": -1}
+    arena = new_arena()
+    format_tree(arena)
+    os.utime(store.path(write(store, arena)), (1234, 1234))
+    assert answer("last_snapshot", facts) == {"zxid": "0", "timestamp": 1234}
 
 
 def test_a_node_that_stands_alone_has_no_leader_and_no_part_in_zab() -> None:

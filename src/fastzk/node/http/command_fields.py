@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from fastzk.node.admin.counters import COUNTERS
 from fastzk.node.admin.four_letter_words import FULL_VERSION, TRACE_MASK, NodeFacts
 from fastzk.node.admin.zk_config_text import members_of
 from fastzk.storage.disk import RealFile
-from fastzk.storage.snapshot_file import read_header
+from fastzk.storage.snapshot_file import SnapshotDamaged, read_header
 
 Fields = Mapping[str, Any]
 
@@ -73,15 +74,14 @@ def read_only(facts: NodeFacts) -> Fields:
 
 
 def last_snapshot(facts: NodeFacts) -> Fields:
-    """-1 before the first."""
+    """The newest that can be read; -1 before the first."""
     zxid = time_s = -1
     directory = Path(str(dict(facts.conf)["dataDir"]), "snapshots")
-    for path in sorted(directory.glob(f"snapshot.{16 * '?'}"))[-1:]:
-        file = RealFile(str(path), os.O_RDONLY)
-        try:
+    for path in sorted(directory.glob(f"snapshot.{16 * '?'}"), reverse=True):
+        # The engine removes the last but one at any time, and it is the one to tell of damage.
+        with suppress(FileNotFoundError, SnapshotDamaged), closing(RealFile(str(path), os.O_RDONLY)) as file:
             zxid, time_s = read_header(file)[0].end.last_zxid, int(path.stat().st_mtime)
-        finally:
-            file.close()
+            break
     return {"zxid": f"{zxid & 0xFFFFFFFFFFFFFFFF:x}", "timestamp": time_s}
 
 
