@@ -136,6 +136,16 @@ def test_a_follower_without_room_says_what_to_do_and_not_at_each_offer(caplog: p
     assert caplog.text.count("cannot be stored") == 2
 
 
+def test_the_leader_says_once_who_fetches_what(caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO)
+    two = Two()
+    for _ in range(3):
+        two.disk.fail_at(4, errno.EIO)
+        assert not two.offer()
+    assert two.offer()
+    assert caplog.text.count(f"node {FOLLOWER} is too far behind for the log, and fetches the snapshot at entry {NEWER}") == 1
+
+
 def test_what_was_fetched_and_cannot_be_read_is_fetched_anew() -> None:
     two = Two()
     part = two.store.path(NEWER, PARTIAL)

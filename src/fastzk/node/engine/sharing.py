@@ -119,6 +119,7 @@ class Sharing:
         fetch = self._fetch_of(sender, ask.index)
         if fetch is None and ask.index in self._store.list():
             fetch = self._fetches[sender] = _Fetch(ask.index, self._now_ms)
+            logger.info("node %d is too far behind for the log, and fetches the snapshot at entry %d", sender, ask.index)
         if fetch is not None and fetch.is_whole:  # he has had all, and may have found it damaged
             fetch.is_whole = False
             self._doubted.add(ask.index)
