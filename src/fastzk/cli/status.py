@@ -77,7 +77,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     _tell(connection, nodes)
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
-        click.echo(f"\nA request may have {connection.client.request_bytes_max} bytes (--max-request-bytes).")
+        click.echo(f"\nAll serve, and take requests of up to {connection.client.request_bytes_max} bytes (--max-request-bytes).")
     if is_whole and are_all and not addresses:
         _tell_unasked(connection)
     if not addresses and [node.role for node in nodes] == ["standalone"] and len(connection.place.hosts()[0]) > 1:
