@@ -71,6 +71,13 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
 
+      - alert: FastzkSnapshotFailed
+        expr: fastzk_snapshot_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has given up its last snapshot, and its log grows; the node's log says why"
+
       - alert: FastzkTreeFull
         expr: fastzk_tree_bytes / fastzk_tree_bytes_max > 0.8
         for: 1m

@@ -7,6 +7,7 @@ import contextlib
 import io
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -24,6 +25,7 @@ from kazoo.client import KazooClient
 from kazoo.security import make_acl, make_digest_acl
 
 from fastzk.node.security.certificates import subject_name
+from fastzk.storage.snapshots import TEMPORARY, snapshot_name
 from fastzk.storage.stored_state import read_state, write_state
 from fastzk.testing.ensemble import Ensemble, Node, free_ports, memory_bytes, process_name, wait_for
 from support.certificates import Authority, has_openssl
@@ -235,6 +237,25 @@ def test_a_backup_is_what_the_command_writes_and_for_who_is_named(disk: Path) ->
         wait_for(
             lambda: found.fetch(1, "/commands/snap", ann)[0] == 200, SECONDS, "the first one's end, though its client has left"
         )
+
+
+def test_snapshots_are_counted_and_one_that_is_given_up_is_told_until_the_next(disk: Path) -> None:
+    with site(disk, 1, "--snapshot-entries", "20") as found, connected(node := found.ensemble.node(1)) as client:
+
+        def told_after_writes(failed: int) -> dict[str, float]:
+            for _ in range(20):
+                client.set("/", bytes(500_000))
+            wait_for(lambda: found.metrics(1)["fastzk_snapshot_failed"] == failed, SECONDS, "a snapshot to end")
+            return found.metrics(1)
+
+        assert found.metrics(1)["fastzk_snapshot_failed"] == 0
+        for index in range(20, 40):
+            (node.data_dir / "snapshots" / snapshot_name(index, TEMPORARY)).mkdir()
+        assert told_after_writes(failed=1)["snapshottime_count"] == 0
+        told = told_after_writes(failed=0)
+        (duration_ms,) = map(int, re.findall(r"snapshot at entry \d+: \d+ bytes in (\d+) ms", node.log_tail()))
+        assert (told["snapshottime_count"], told["snapshottime_sum"]) == (1, duration_ms)
+        assert duration_ms > 0
 
 
 def test_who_would_restore_over_http_is_told_what_to_do(alone: Site) -> None:

@@ -19,6 +19,7 @@ class SnapshotThread:
         self.job = job
         # Why the snapshot was given up; of use when is_done.
         self.error: Exception | None = None
+        self.duration_ms = 0  # with its rests
         self._is_stopped = threading.Event()
         self._is_done = threading.Event()
         self._is_released = threading.Event()
@@ -51,6 +52,7 @@ class SnapshotThread:
         self._thread.join()
 
     def _run(self) -> None:
+        first = time.monotonic()
         try:
             while not self._is_stopped.is_set():
                 begin = time.monotonic()
@@ -62,6 +64,7 @@ class SnapshotThread:
         except Exception as error:  # whoever waits for the snapshot is told
             self.error = error
         finally:
+            self.duration_ms = round((time.monotonic() - first) * 1000)
             self._is_done.set()
         self._is_released.wait()
         self.job.free()

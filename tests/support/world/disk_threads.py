@@ -24,6 +24,8 @@ class SimSnapshotRun:
         self._life = host.life
         self.error: Exception | None = None
         self.is_done = False
+        self.duration_ms = 0
+        self._begun_us = host.world.heap.now_us
         self._plan(host.snapshot_us)
 
     def _plan(self, more_us: int = 0) -> None:
@@ -45,7 +47,7 @@ class SimSnapshotRun:
             self.error = error
         finally:
             host.world.events += host.disk.operations - before
-        self.is_done = True
+        self.is_done, self.duration_ms = True, (host.world.heap.now_us - self._begun_us) // 1000
         host.world.count("snapshot given up" if self.error else "snapshot written")
         host.plan_turn()
 

@@ -75,6 +75,8 @@ _SHARED = (
     Counter(ENGINE, "election_ms_total", COUNTER, "ms", "time without a leader before them", mntr=NEVER),
     Counter(ENGINE, "syncs", COUNTER, "", "times that the log was synced", mntr=NEVER),
     Counter(ENGINE, "sync_ms_total", COUNTER, "ms", "time that this took", mntr=NEVER),
+    Counter(ENGINE, "snapshots", COUNTER, "", "snapshots that were written", mntr=NEVER),
+    Counter(ENGINE, "snapshot_ms_total", COUNTER, "ms", "time that these took", mntr=NEVER),
     Counter(ENGINE, "commits", COUNTER, "", "writes that this node has seen committed", "commit_count", mntr=NEVER),
     Counter(ENGINE, "leader_since_ms", GAUGE, "ms", "monotonic time at which this node began to lead", mntr=NEVER),
     Counter(ENGINE, "proposals", COUNTER, "", "blocks of writes proposed", "proposal_count", mntr=NEVER),
@@ -160,6 +162,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "disk_full", GAUGE, "", "1 while the log waits for room on its disk"),
     Counter(ENGINE, "disk_stalled", GAUGE, "", "1 while its disk has room, and lacks what it was given five seconds ago"),
     Counter(ENGINE, "proposals_waited", COUNTER, "", "blocks that have waited for the writers whom the one before had answered"),
+    Counter(ENGINE, "snapshot_failed", GAUGE, "", "1 from a snapshot that was given up until one is written"),
     Counter(ENGINE, "upgrade_open", GAUGE, "", "1 while a former version can come back: `fastzk finalize` ends that"),
     Counter(ENGINE, "upgrade_ended", GAUGE, "", "1 once this version's rules hold; while neither is 1 the node does not know"),
 )

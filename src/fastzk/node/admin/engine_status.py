@@ -97,7 +97,7 @@ class EngineStatus:
         heard: list[int],
         now_ms: int,
         upgrade: Upgrade,
-        tls_counters: Mapping[str, int],
+        counted: Mapping[str, int],
         lacks_room: bool = False,
         unsound: Iterable[int] = (),
         *,
@@ -106,7 +106,7 @@ class EngineStatus:
         is_unheard: bool = False,
     ) -> None:
         """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were, `foreign` those of another ensemble."""
+        did not count when they were, `foreign` those of another ensemble; `counted` is what other parts count themselves."""
         self._ticks += 1
         due_index, matched = self._committed.look(peer.committed_index, now_ms), peer.matched()
         close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}
@@ -140,7 +140,7 @@ class EngineStatus:
             "proposal_bytes_last": self._bytes_last,
             "proposal_bytes_min": self._bytes_min,
             "proposal_bytes_max": self._bytes_max,
-            **tls_counters,
+            **counted,
             "rejoining": int(not peer.is_sound),
             "disk_full": int(lacks_room),
             "disk_stalled": int(self._is_disk_stalled),

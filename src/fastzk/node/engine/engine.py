@@ -275,7 +275,7 @@ class Engine:
             heard,
             _monotonic_ms(),
             self._upgrade,
-            self._nodes.tls_counters(),
+            self._nodes.tls_counters() | core.snapshots.counters(),
             core.writer.lacks_room,
             unsound,
             foreign=[*self._nodes.foreign(), *core.rejoining.unrestored(heard)],

@@ -25,6 +25,7 @@ cdef class Snapshots:
     cdef bint _is_purge_due
     cdef readonly long long newest_index
     cdef readonly long long written_count
+    cdef long long _written_ms
     cdef long long _replaced_ms
     cdef long long _renewed_ms
     cdef long long _thrifty_bytes

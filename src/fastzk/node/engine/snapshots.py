@@ -52,6 +52,8 @@ class SnapshotRun(Protocol):
     def is_done(self) -> bool: ...
     @property
     def error(self) -> Exception | None: ...
+    @property
+    def duration_ms(self) -> int: ...
     def release(self) -> None: ...
     def stop(self) -> None: ...
     def wait(self, timeout_s: float | None = None) -> bool: ...
@@ -105,7 +107,7 @@ class Snapshots:
         self._is_purge_due = True
         # The newest that this node has begun with, or has written to its end.
         self.newest_index = machine.applied_index
-        self.written_count = 0
+        self.written_count = self._written_ms = 0
         self._replaced_ms, self._renewed_ms = -REPLACE_MS, -RENEW_MS
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
@@ -121,6 +123,10 @@ class Snapshots:
     def is_writing(self) -> bool:
         """Whether one takes the disk's time now."""
         return self._run is not None and not self._run.is_done
+
+    def counters(self) -> dict[str, int]:
+        """By their names in admin/counters.py."""
+        return {"snapshots": self.written_count, "snapshot_ms_total": self._written_ms, "snapshot_failed": int(self.has_failed)}
 
     def is_within_turn(self, voter_count: int) -> bool:
         """Whether less than one voter's share of the log between two has come since the last one began."""
@@ -227,9 +233,10 @@ class Snapshots:
             logger.warning("the snapshot at entry %d was given up: %s; the log is kept on", self._job.meta.index, why)
         else:
             level = logging.DEBUG if self._thrifty_bytes else logging.INFO  # on a disk that is nearly full there are very many
-            logger.log(level, "snapshot at entry %d: %d bytes", self._job.meta.index, self._job.size)
+            logger.log(level, "snapshot at entry %d: %d bytes in %d ms", self._job.meta.index, self._job.size, run.duration_ms)
             self._is_purge_due, self.newest_index = True, self._job.meta.index
             self.written_count += 1
+            self._written_ms += run.duration_ms
             self._move_turn()
         self._job = self._run = None
         self._writer.keep_free(0)

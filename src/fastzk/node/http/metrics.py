@@ -27,6 +27,7 @@ ZOOKEEPER_GAUGES = ("auth_failed_count", "packets_received", "packets_sent")
 SUMMARIES = (
     ("election_time", "elections", "election_ms_total", "elections, and ms without a leader before each"),
     ("fsynctime", "syncs", "sync_ms_total", "syncs of the log, and ms that each took"),
+    ("snapshottime", "snapshots", "snapshot_ms_total", "snapshots that were written, and ms that each took beside the writes"),
     ("updatelatency", "latency_count", "latency_ms_total", "writes that were answered, and ms that each took"),
 )
 # What a node can be, as `mntr` has it.
