@@ -10,6 +10,7 @@ import pytest
 
 from fastzk import Client
 from fastzk.data import OPEN_ACL_UNSAFE
+from fastzk.defs import CreateMode
 from fastzk.testing.ensemble import Ensemble, wait_for
 from fastzk.wire.records import Create
 from support.aged import first_read, grow
@@ -19,7 +20,6 @@ from support.rawclient import RawClient
 pytestmark = pytest.mark.process
 
 ZNODES, BLOCKS, BEHIND = 200_000, 50_000, 10_000
-EPHEMERAL = 1
 SECONDS = 15  # 0.6 when nothing else runs
 
 
@@ -47,7 +47,7 @@ def test_the_time_that_a_start_reads_for_is_none_without_a_leader(tmp_path: Path
         wait_for(faults[node.number].is_hanging, SECONDS, "it to read its log")
         with RawClient(leader.zk) as raw, Client(leader.native_host) as client:
             raw.connect(timeout_ms=1)
-            assert raw.call(Create("/silent", b"", OPEN_ACL_UNSAFE, EPHEMERAL)).err == 0
+            assert raw.call(Create("/silent", b"", OPEN_ACL_UNSAFE, CreateMode.EPHEMERAL)).err == 0
             wait_for(lambda: not client.exists("/silent"), SECONDS, "a silent session to end")
         faults[node.number].end()
         ensemble.wait_all_serving()
