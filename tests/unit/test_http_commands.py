@@ -177,16 +177,26 @@ def test_who_is_who() -> None:
     assert answer("zabstate")["zabstate"] == "broadcast"
 
 
-def test_the_last_snapshot_is_the_newest_that_can_be_read(tmp_path: Path) -> None:
+def test_the_last_snapshot_is_the_newest_that_can_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     facts = dataclasses.replace(LEADER, conf=[("dataDir", str(tmp_path))])
     store = SnapshotStore(RealDisk(), str(tmp_path / "snapshots"))
-    os.symlink("removed since it was listed", store.path(9))
     Path(store.path(8)).write_bytes(b"damaged")
     assert answer("last_snapshot", facts) == {"zxid": "ffffffffffffffff", "timestamp": -1}
     arena = new_arena()
     format_tree(arena)
-    os.utime(store.path(write(store, arena)), (1234, 1234))
-    assert answer("last_snapshot", facts) == {"zxid": "0", "timestamp": 1234}
+    older = store.path(write(store, arena))
+    os.utime(older, (1234, 1234))
+    os_open = os.open
+
+    def open_too_late(path: str, *more: int) -> int:
+        if path == older:
+            os.rename(older, store.path(9))  # as a node does that keeps only one
+        return os_open(path, *more)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "open", open_too_late)
+        assert answer("last_snapshot", facts) == {"zxid": "0", "timestamp": 1234}
+    assert store.list() == [8, 9]
 
 
 def test_a_node_that_stands_alone_has_no_leader_and_no_part_in_zab() -> None:

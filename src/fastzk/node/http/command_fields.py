@@ -75,14 +75,13 @@ def read_only(facts: NodeFacts) -> Fields:
 
 def last_snapshot(facts: NodeFacts) -> Fields:
     """The newest that can be read; -1 before the first."""
-    zxid = time_s = -1
     directory = Path(str(dict(facts.conf)["dataDir"]), "snapshots")
-    for path in sorted(directory.glob(f"snapshot.{16 * '?'}"), reverse=True):
-        # The engine removes the last but one at any time, and it is the one to tell of damage.
-        with suppress(FileNotFoundError, SnapshotDamaged), closing(RealFile(str(path), os.O_RDONLY)) as file:
-            zxid, time_s = read_header(file)[0].end.last_zxid, int(path.stat().st_mtime)
-            break
-    return {"zxid": f"{zxid & 0xFFFFFFFFFFFFFFFF:x}", "timestamp": time_s}
+    for _ in range(2):  # the engine may just put a newer one in its place
+        for path in sorted(directory.glob(f"snapshot.{16 * '?'}"), reverse=True):
+            # Of damage the engine tells, when it needs the file.
+            with suppress(FileNotFoundError, SnapshotDamaged), closing(RealFile(str(path), os.O_RDONLY)) as file:
+                return {"zxid": f"{read_header(file)[0].end.last_zxid:x}", "timestamp": int(path.stat().st_mtime)}
+    return {"zxid": 16 * "f", "timestamp": -1}
 
 
 def leader(facts: NodeFacts) -> Fields:
