@@ -68,6 +68,9 @@ SNAPSHOT_BLOCKS = 50_000
 # Snapshots kept, with the log behind the oldest: two may be damaged, and nothing is lost.
 SNAPSHOTS_KEPT = 3
 
+# From a snapshot that was given up to the next try: who has mended the cause sees it work, though nobody writes.
+SNAPSHOT_RETRY_MS = 60_000
+
 # A start reads the log behind its snapshot, and before it one in so many of the entries between two: followers that were a
 # little behind get those, and not the snapshot.
 LOG_OVERLAP_PARTS = 10

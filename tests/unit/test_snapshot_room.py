@@ -1,5 +1,5 @@
 """Goal: on a disk that is nearly full the log leaves room for the snapshot under way and for the next one, and deletes give the
-disk its room back.
+disk its room back.  One that was given up is tried again without a write, once there is room for it.
 
 Method: one node's machine, snapshots and word on the room, over the simulated disk, whose free bytes the test says."""
 
@@ -11,6 +11,7 @@ from fastzk._core.apply.blocks import make_entry, seal
 from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.namespace import format_tree
 from fastzk.defs import OpCode
+from fastzk.limits import SNAPSHOT_RETRY_MS
 from fastzk.node.engine.agreed_room import AgreedRoom
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.snapshots import SnapshotPace, Snapshots
@@ -18,7 +19,7 @@ from fastzk.raft.messages import Range
 from fastzk.storage.disk_thread import DiskThread
 from fastzk.storage.log import LogWriter, SegmentLog
 from fastzk.storage.snapshot_thread import SnapshotThread
-from fastzk.storage.snapshots import SnapshotStore
+from fastzk.storage.snapshots import SnapshotJob, SnapshotStore
 from fastzk.wire.blocks import range_of
 from support.appender import SimulatedAppender
 from support.disk import SimulatedDisk
@@ -30,7 +31,7 @@ MB = 1_000_000
 
 
 class Node:
-    """Its snapshots begin when the test says so, and never get on."""
+    """Its snapshots begin, and get on, when the test says so."""
 
     def __init__(self) -> None:
         self.disk, arena = SimulatedDisk(), new_arena(128 << 20)
@@ -40,10 +41,27 @@ class Node:
         writer = LogWriter(log, appender=SimulatedAppender.after(log))
         self.room = AgreedRoom(1, self.machine, arena, 0, self.disk, writer)
         store = SnapshotStore(self.disk, "/snapshots")
-        self.snapshots = Snapshots(store, arena, self.machine, writer, SnapshotPace(), SnapshotThread, self.files)
+        self.snapshots = Snapshots(store, arena, self.machine, writer, SnapshotPace(), self._thread_for, self.files)
+        self._begun: list[SnapshotThread] = []
         self._serial = 0
         self.apply(make_entry(OpCode.CREATE_SESSION, (4000).to_bytes(4, "big") + b"p" * 16, SESSION, serial=7))
         self.apply(make_entry(OpCode.RULES, (3).to_bytes(4, "little")))
+
+    def _thread_for(self, job: SnapshotJob) -> SnapshotThread:
+        self._begun.append(SnapshotThread(job))
+        return self._begun[-1]
+
+    def tend(self, now_ms: int) -> int:
+        """As an engine does; gives how many have ended since the last time, written or not."""
+        self.snapshots.tend((), now_ms)
+        self.snapshots.begin_if_due(1, MEMBERS)
+        begun, self._begun = self._begun, []
+        for thread in begun:
+            thread.start()
+            assert thread.wait(10)
+            self.snapshots.tend((), now_ms)
+            thread.join()
+        return len(begun)
 
     def apply(self, entry: bytes) -> Range:
         index = self.machine.applied_index + 1
@@ -96,3 +114,28 @@ def test_one_is_due_after_deletes_where_the_disk_is_short_of_room(node: Node, fr
     assert not any(node.snapshots.is_due_after(node.write(OpCode.DELETE, make_delete(b"/%d" % each))) for each in range(19))
     node.look(free_mb)
     assert node.snapshots.is_due_after(node.write(OpCode.DELETE, make_delete(b"/19"))) == is_due
+
+
+def give_one_up(node: Node, now_ms: int) -> None:
+    node.snapshots.begin(node.create(range(5)), 1, MEMBERS)
+    node.disk.fail_at(1)
+    assert node.tend(now_ms) == 1
+    assert node.snapshots.has_failed
+
+
+def test_one_that_was_given_up_is_tried_again_each_minute_until_it_is_written(node: Node) -> None:
+    give_one_up(node, SNAPSHOT_RETRY_MS)
+    node.disk.fail_at(1)
+    tries = [node.tend(minute * SNAPSHOT_RETRY_MS + off_ms) for minute in (2, 3, 4) for off_ms in (-1, 0)]
+    assert tries == [0, 1, 0, 1, 0, 0]
+    assert not node.snapshots.has_failed
+    assert node.snapshots.store.list() == [node.machine.applied_index]
+
+
+def test_it_is_not_tried_again_before_there_is_room_for_it(node: Node) -> None:
+    give_one_up(node, 0)
+    node.look(free_mb=4)
+    assert node.tend(SNAPSHOT_RETRY_MS) == 0
+    node.look(free_mb=4000)
+    assert node.tend(SNAPSHOT_RETRY_MS + 1) == 1
+    assert not node.snapshots.has_failed

@@ -28,6 +28,7 @@ cdef class Snapshots:
     cdef long long _written_ms
     cdef long long _replaced_ms
     cdef long long _renewed_ms
+    cdef long long _ended_ms
     cdef long long _thrifty_bytes
     cdef bint _is_urgent
     cdef long long _begun_bytes

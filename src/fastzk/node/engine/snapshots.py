@@ -8,7 +8,8 @@
 Rule: voters take turns, so that a quorum's disks have only the log to write.  None waits for its turn: a start would have more
 to apply.
 Rule: nothing is kept for a fetch where there is just room for the next snapshot: a follower's trouble must not stop its leader.
-Rule: a snapshot that cannot be written is given up, and said; the log is kept on.
+Rule: a snapshot that cannot be written is given up, and said; the log is kept on.  It is tried again after a while, written to or
+not; but not where it would take the log's last room.
 Rule: nothing is removed for a snapshot only because its name is there: that may not be on the disk yet, and what stands before a
 fetched one is still to be applied until the node has begun anew.
 Rule: what waits for the disk is done beside the turns (disk_tasks.py)."""
@@ -108,7 +109,7 @@ class Snapshots:
         # The newest that this node has begun with, or has written to its end.
         self.newest_index = machine.applied_index
         self.written_count = self._written_ms = 0
-        self._replaced_ms, self._renewed_ms = -REPLACE_MS, -RENEW_MS
+        self._replaced_ms, self._renewed_ms, self._ended_ms = -REPLACE_MS, -RENEW_MS, 0
         self._files = files
         # Indexes of snapshots that are to be removed, and may still be there.
         self.removed: set[int] = set()
@@ -168,7 +169,7 @@ class Snapshots:
         return self._run is not None or self._entries >= self._pace.entries
 
     def begin_if_due(self, history: int, members: Members) -> None:
-        """One that replace() or renew() has asked for waits for no batch: to commit one may take the node that needs it."""
+        """One that replace(), renew() or tend() has asked for waits for no batch: to commit one may take the node that needs it."""
         if self._run is None and self._entries >= self._pace.entries:
             self._entries = self._bytes = self._blocks = 0
             machine = self._machine
@@ -215,12 +216,15 @@ class Snapshots:
         self._run = self._start(self._job)
         self._keep_free()
 
-    def tend(self, fetched: Collection[int]) -> bool:
+    def tend(self, fetched: Collection[int], now_ms: int) -> bool:
         """Looks after the snapshot being written, and the log.  True when the log begins later than it did.
 
         fetched: indexes of the snapshots that others are fetching."""
         if self._run is not None and self._run.is_done:
             self._end(self._run)
+            self._ended_ms = now_ms
+        if self.has_failed and self._run is None and not self._is_urgent and now_ms - self._ended_ms >= limits.SNAPSHOT_RETRY_MS:
+            self._entries = self._pace.entries
         before, self._held = self._held, set(() if self._is_urgent else fetched)
         return self._purge(self._held) if self._is_purge_due or before - self._held else False
 

@@ -74,7 +74,7 @@ class Upkeep:
         """Raises StartAnew or Diverged first, when this node's tree is not that of the others."""
         self._trees.compare(self._peer.membership.voters, now_ms)
         written_count = self._snapshots.written_count
-        if self._snapshots.tend(self._sharing.fetched()):
+        if self._snapshots.tend(self._sharing.fetched(), now_ms):
             self._peer.purged()
         if self._snapshots.written_count != written_count:
             self._sharing.written(self._snapshots.newest_index)
