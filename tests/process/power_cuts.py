@@ -39,7 +39,8 @@ KINDS = {
     "ext4-writeback": ("mkfs.ext4 -q", "loop,data=writeback"),
     "ext4-data-journal": ("mkfs.ext4 -q", "loop,data=journal"),
     "ext4-fast-commit": ("mkfs.ext4 -q -O fast_commit", "loop"),
-    "ext4-no-journal": ("mkfs.ext4 -q -O ^has_journal", "loop"),
+    # Nor counts of unused inodes: e2fsck believes a stale one, and writes over the files behind it (docs/where-it-runs.md).
+    "ext4-no-journal": ("mkfs.ext4 -q -O ^has_journal,^metadata_csum,^uninit_bg", "loop"),
     "xfs": ("mkfs.xfs -q", "loop"),
     "btrfs": ("mkfs.btrfs -q", "loop"),
 }

@@ -31,6 +31,7 @@ APART = f"{EXT4}; mkdir data/log data/snapshots; mount -t ramfs - data/log; moun
         pytest.param(f"{EXT4},barrier=0; mkdir data/log", ["data: is on ext4 with nobarrier"], id="nobarrier"),
         pytest.param(f"{MKFS}; tune2fs -o nobarrier image >&2; {MOUNT}", ["data: is on ext4 with nobarrier"], id="tuned"),
         pytest.param(f"{MKFS} -O fast_commit; {MOUNT}; {SYNC}", ["data: is on ext4 with fast_commit"], id="fast_commit"),
+        pytest.param(f"{MKFS} -O ^has_journal; {MOUNT}", ["data: is on ext4 without a journal"], id="no journal"),
         pytest.param(f"{OVERLAY},volatile", ["data: is on a volatile overlay"], id="volatile"),
         pytest.param(OVERLAY, ["data: is on tmpfs"], id="below an overlay"),
         pytest.param(APART, ["data/log: is on ramfs", "data/snapshots: is on ramfs"], id="apart"),

@@ -70,10 +70,10 @@ def _written_to(mount: Mount) -> Mount:
     return mount
 
 
-def _ext4_says(mount: Mount, name: str) -> str:
+def _ext4_says(mount: Mount, name: str, below: str = "/proc") -> str:
     """Empty for another file system, and where a unit hides it."""
     try:
-        return Path("/proc/fs/ext4", Path("/sys/dev/block", mount.device).readlink().name, name).read_text(errors="replace")
+        return Path(below, "fs/ext4", Path("/sys/dev/block", mount.device).readlink().name, name).read_text(errors="replace")
     except OSError:
         return ""
 
@@ -91,6 +91,8 @@ def _danger(mount: Mount) -> str:
         )
     if _FAST_COMMITS.search(_ext4_says(mount, "fc_info")):  # the feature itself shows only to who may read the device
         return f"is on {where} with fast_commit, which a power failure may damage; unmount it, and `tune2fs -O ^fast_commit DEVICE`"
+    if _ext4_says(mount, "journal_task", "/sys").strip() == "<none>":
+        return f"is on {where} without a journal, which a power failure may damage; unmount it, and `tune2fs -j DEVICE`"
     return ""
 
 
