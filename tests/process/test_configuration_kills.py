@@ -25,7 +25,8 @@ WRITER = f"""
 import os, sys
 from fastzk import Client
 from fastzk.recipes import Configuration
-told = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
+from support.told import Teller
+tell = Teller(sys.argv[2])
 name = str(os.getpid())
 def count(values):
     for key in (name, "sum"):
@@ -33,7 +34,7 @@ def count(values):
 with Client(sys.argv[1], timeout={SESSION_S}) as client:
     config = Configuration(client, "/config")
     while True:
-        os.write(told, f"{{name}} {{config.update(count).values[name]}}\\n".encode())
+        tell(name, config.update(count).values[name])
 """
 
 

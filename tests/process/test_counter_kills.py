@@ -26,12 +26,13 @@ CONTENDER = f"""
 import os, sys, threading
 from fastzk import Client
 from fastzk.recipes import Counter
-told = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
+from support.told import Teller
+tell = Teller(sys.argv[2])
 def count():
     with Client(sys.argv[1], timeout=4.0) as client:
         counter = Counter(client, "/counter")
         while not os.path.exists(sys.argv[2] + ".end"):
-            os.write(told, b"%d\\n" % counter.add(1))
+            tell(counter.add(1))
 threads = [threading.Thread(target=count) for _ in range({CLIENTS})]
 for thread in threads:
     thread.start()

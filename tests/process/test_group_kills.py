@@ -28,9 +28,10 @@ BEGIN = f"""
 import os, sys, threading
 from fastzk import Client
 from fastzk.recipes import DoubleBarrier, Registry, SetPartitioner
-told = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
+from support.told import Teller
+told = Teller(sys.argv[2])
 def tell(word, what):
-    os.write(told, f"{{word}} {{what}} {{os.getpid()}}\\n".encode())
+    told(word, what, os.getpid())
 with Client(sys.argv[1], timeout={SESSION_S}) as client:
 """
 DIVIDES = f"""

@@ -30,15 +30,16 @@ CONTENDER = f"""
 import os, sys
 from fastzk import Client
 from fastzk.recipes import Election, Lock
-told = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
+from support.told import Teller
+tell = Teller(sys.argv[2])
 with Client(sys.argv[1], timeout={SESSION_S}) as client:
     client.ensure_path("/work")
     lock = Lock(client, "/lock")
     while True:
         with lock as token:
-            os.write(told, f"enter {{token}} {{os.getpid()}}\\n".encode())
+            tell("enter", token, os.getpid())
             client.set("/work", b"done by one")
-            os.write(told, f"leave {{token}} {{os.getpid()}}\\n".encode())
+            tell("leave", token, os.getpid())
 """
 
 HOLDER = f"""

@@ -28,14 +28,15 @@ TAKER = f"""
 import os, sys
 from fastzk import Client
 from fastzk.recipes import LockingQueue
-told = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND)
+from support.told import Teller
+tell = Teller(sys.argv[2])
 with Client(sys.argv[1], timeout={SESSION_S}) as client:
     queue = LockingQueue(client, "/queue")
     while True:
         item = queue.get().decode()
-        os.write(told, f"got {{item}} {{os.getpid()}}\\n".encode())
+        tell("got", item, os.getpid())
         word = "done" if queue.consume() else "lost"
-        os.write(told, f"{{word}} {{item}} {{os.getpid()}}\\n".encode())
+        tell(word, item, os.getpid())
 """
 
 
