@@ -59,8 +59,8 @@ EVIDENCE_KEPT = 3
 # Of the log in memory while it is replayed.
 REPLAY_BYTES = 4 << 20
 
-# A snapshot is taken after so many entries, or bytes of log, or blocks since the last one: a start replays no more than that
-# (a million entries are some two seconds), and small blocks are not read one by one for ever.
+# A snapshot is taken after so many entries, or bytes of log, or blocks since the last one: that bounds what a start replays
+# (a million creates are half a second) while snapshots keep up, and small blocks are not read one by one for ever.
 SNAPSHOT_ENTRIES = 1_000_000
 SNAPSHOT_LOG_BYTES = 256 << 20
 SNAPSHOT_BLOCKS = 50_000
@@ -68,7 +68,8 @@ SNAPSHOT_BLOCKS = 50_000
 # Snapshots kept, with the log behind the oldest: two may be damaged, and nothing is lost.
 SNAPSHOTS_KEPT = 3
 
-# From a snapshot that was given up to the next try: who has mended the cause sees it work, though nobody writes.
+# From a snapshot that was given up to the next try: who has mended the cause sees it work, though nobody writes.  The same
+# from one beside which the next was skipped: under load that lasts another is due sooner.
 SNAPSHOT_RETRY_MS = 60_000
 
 # A start reads the log behind its snapshot, and before it one in so many of the entries between two: followers that were a

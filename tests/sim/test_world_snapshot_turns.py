@@ -1,4 +1,5 @@
-"""Goal: voters that were writing snapshots at the same time take turns from then on, and none has more log to apply for that.
+"""Goal: voters that were writing snapshots at the same time take turns from then on, and none has more log to apply for that;
+nor for one that took so long that the next was skipped.
 
 Method: a calm simulated ensemble (calm.py) with a steady writer, whose snapshots take as long as a large tree's do.  After each
 write a look at who is writing one."""
@@ -15,6 +16,7 @@ import support.world.node
 import support.world.world
 from fastzk.addresses import Address
 from fastzk.config import NodeConfig
+from fastzk.limits import SNAPSHOT_RETRY_MS
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.raft.membership import Membership
 from support.world.draw import Draw
@@ -112,6 +114,20 @@ def test_snapshots_that_would_meet_anyway_come_no_sooner(took_s: float, paces: i
     world = Turns(took_s)
     world.go_on(5)
     assert world.between(3)[1] == paces * PACE
+
+
+@pytest.mark.parametrize(("took_s", "is_made_up_for"), [(3, False), (33, True)], ids=["none was skipped", "one was"])
+def test_one_that_was_due_beside_the_last_is_made_up_for_when_the_writes_end(took_s: float, is_made_up_for: bool) -> None:
+    world = Turns(took_s, voters=1)
+    world.go_on(2)
+    world.write(1 / RATE, RATE)
+    host = world.hosts[1]
+    before = host.core.snapshots.written_count + host.core.snapshots.is_writing
+    world.run_for(SNAPSHOT_RETRY_MS / 1000)
+    assert (host.core.snapshots.written_count, host.core.snapshots.is_writing) == (before, False)
+    world.run_for(4 * SNAPSHOT_RETRY_MS / 1000)
+    assert host.core.snapshots.written_count == before + is_made_up_for
+    assert (host.core.snapshots.newest_index == applied_index(host)) == is_made_up_for
 
 
 def test_one_whose_snapshot_never_ends_is_given_way_to_once() -> None:

@@ -9,7 +9,7 @@ Rule: voters take turns, so that a quorum's disks have only the log to write.  N
 to apply.
 Rule: nothing is kept for a fetch where there is just room for the next snapshot: a follower's trouble must not stop its leader.
 Rule: a snapshot that cannot be written is given up, and said; the log is kept on.  It is tried again after a while, written to or
-not; but not where it would take the log's last room.
+not; but not where it would take the log's last room.  So is one that was skipped since the last was still being written.
 Rule: nothing is removed for a snapshot only because its name is there: that may not be on the disk yet, and what stands before a
 fetched one is still to be applied until the node has begun anew.
 Rule: what waits for the disk is done beside the turns (disk_tasks.py)."""
@@ -223,7 +223,8 @@ class Snapshots:
         if self._run is not None and self._run.is_done:
             self._end(self._run)
             self._ended_ms = now_ms
-        if self.has_failed and self._run is None and not self._is_urgent and now_ms - self._ended_ms >= limits.SNAPSHOT_RETRY_MS:
+        is_owed = self._run is None and (self.has_failed or self._has_skipped)
+        if is_owed and not self._is_urgent and now_ms - self._ended_ms >= limits.SNAPSHOT_RETRY_MS:
             self._entries = self._pace.entries
         before, self._held = self._held, set(() if self._is_urgent else fetched)
         return self._purge(self._held) if self._is_purge_due or before - self._held else False
