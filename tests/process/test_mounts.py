@@ -23,6 +23,20 @@ UPPER = "t=$(mktemp -d); mount -t tmpfs t $t; mkdir $t/l $t/u $t/w; trap 'umount
 OVERLAY = f"{UPPER}; mount -t overlay o data -o lowerdir=$t/l,upperdir=$t/u,workdir=$t/w"
 APART = f"{EXT4}; mkdir data/log data/snapshots; mount -t ramfs - data/log; mount -t ramfs - data/snapshots"
 
+LOGS = "truncate -s 8M fast; mkfs.ext4 -q fast; mount fast logs -o loop"
+LAYERS = "lowerdir=l,upperdir=data/u,workdir=data/w"
+CHECK = "from fastzk.node.process.zoo_cfg import *; print(*(r.text for r in load('zoo.cfg').remarks if r.fate is Fate.MISSING))"
+
+
+def run_mounted(place: Path, mounting: str, program: str) -> str:
+    """What it prints, where only it sees the mounts."""
+    command = ["unshare", "--mount", "sh", "-ec", f'{mounting}; touch mounted; "$0" -c "$1"', sys.executable, program]
+    done = subprocess.run(command, cwd=place, capture_output=True, errors="replace", check=False)
+    if not (place / "mounted").exists():
+        pytest.skip(f"it needs root, loop devices and e2fsprogs: {done.stderr}")
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
 
 @pytest.mark.parametrize(
     ("mounting", "told"),
@@ -43,13 +57,9 @@ APART = f"{EXT4}; mkdir data/log data/snapshots; mount -t ramfs - data/log; moun
 def test_what_is_told(tmp_path: Path, mounting: str, told: list[str]) -> None:
     place = tmp_path / "an - odd\r\n\udcff name"
     (place / "data").mkdir(parents=True)
-    command = ["unshare", "--mount", "sh", "-ec", f'{mounting}; touch mounted; "$0" -c "$1"', sys.executable, TELL]
-    done = subprocess.run(command, cwd=place, capture_output=True, errors="replace", check=False)
-    if not (place / "mounted").exists():
-        pytest.skip(f"it needs root, loop devices and e2fsprogs: {done.stderr}")
-    assert done.returncode == 0, done.stderr
-    assert [re.sub(" at '[^']*'", "", line).partition(",")[0] for line in done.stdout.splitlines()] == told
-    assert mounting != APART or repr(str(place / "data" / "log")) in done.stdout, "the mount point, as it is called"
+    said = run_mounted(place, mounting, TELL)
+    assert [re.sub(" at '[^']*'", "", line).partition(",")[0] for line in said.splitlines()] == told
+    assert mounting != APART or repr(str(place / "data" / "log")) in said, "the mount point, as it is called"
 
 
 @pytest.mark.parametrize("name", ["log", pytest.param("snapshots", marks=pytest.mark.thorough)])
@@ -73,3 +83,25 @@ def test_a_check_of_a_zoo_cfg_warns_too(tmp_path: Path, capsys: pytest.CaptureFi
     (tmp_path / "zoo.cfg").write_text("clientPort=2181\nclientPortAddress=127.0.0.1\ndataDir=/dev/shm/not/yet\n")
     check(["--config", str(tmp_path / "zoo.cfg")])
     assert capsys.readouterr().out.count("is on tmpfs") == 1
+
+
+@pytest.mark.parametrize(
+    ("mounting", "is_told"),
+    [
+        pytest.param(LOGS, True, id="before the first start"),
+        pytest.param(f"{LOGS}; mkdir -p data/fastzk/log", True, id="after it"),
+        pytest.param(f"{LOGS}; mkdir data/fastzk logs/own; ln -s ../../logs/own data/fastzk/log", False, id="linked"),
+        pytest.param(f"{LOGS}; mkdir -p data/fastzk/log; mount -t tmpfs t data/fastzk/log", False, id="on a third"),
+        pytest.param(f"{EXT4}; mkdir data/volume; mount --bind data/volume logs", False, id="two volumes of one disk"),
+        pytest.param("mount -t tmpfs t logs", False, id="in memory"),
+        pytest.param(f"{LOGS}; mkdir disk; mount --move logs disk; rmdir logs; ln -s disk/none logs", False, id="not there"),
+        pytest.param(f"{EXT4}; mkdir l data/u data/w; mount -t overlay o logs -o {LAYERS}", False, id="a container's own"),
+        pytest.param(f"{LOGS}; mount -t tmpfs t /proc", False, id="no proc"),
+    ],
+)
+def test_a_disk_that_a_zoo_cfg_has_for_the_log_is_not_left_unused_silently(tmp_path: Path, mounting: str, is_told: bool) -> None:
+    (tmp_path / "zoo.cfg").write_text(
+        f"clientPort=2181\nclientPortAddress=127.0.0.1\ndataDir={tmp_path}/data\ndataLogDir={tmp_path}/logs\n"
+    )
+    said = run_mounted(tmp_path, f"mkdir data logs; {mounting}", CHECK).strip()
+    assert said.startswith(f"{tmp_path}/logs: dataLogDir is on another disk than the log") if is_told else not said

@@ -17,7 +17,7 @@ from fastzk import defs
 from fastzk.addresses import Address, AddressError, parse_address
 from fastzk.config import DIGEST_ALGORITHMS, OPTIONS, ConfigError, check_node_id
 from fastzk.limits import FRAME_BYTES_MAX, REQUEST_BYTES_MAX
-from fastzk.node.process.zoo_data import left_by_fastzk, left_by_zookeeper
+from fastzk.node.process.zoo_data import left_by_fastzk, left_by_zookeeper, unused_log_disk
 from fastzk.node.process.zoo_flags import JAVA_ENV, Setting, flags_of
 from fastzk.node.process.zoo_keys import meant, row_of
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
@@ -72,6 +72,7 @@ def load(path: str, node_id: int | None = None, data_dir: str = "", is_import: b
     found = read_zoo_cfg(path, _read, node_id, os.environ)
     if found.data_dir and not (data_dir or is_import):
         found.remarks += left_by_fastzk(found) + left_by_zookeeper(found, path, Fate.MISSING if is_check else Fate.REFUSED)
+        found.remarks += unused_log_disk(found)
     return found
 
 

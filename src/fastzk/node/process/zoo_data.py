@@ -1,4 +1,4 @@
-"""What the directories of a zoo.cfg hold already, as far as it speaks against a start.
+"""What the directories of a zoo.cfg hold already, and where they lie, as far as it speaks against a start or is to be told.
 
 Rule: our data stands in a directory of its own in dataDir, since the rest of that is ZooKeeper's.  Where that has no data and
 dataDir has, ZooKeeper's or ours, the node does not start: clients would find an empty tree.
@@ -12,6 +12,7 @@ from stat import S_ISREG
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.storage.broken_links import broken_link
 from fastzk.storage.data_directory import IDENTITY_NAME
+from fastzk.storage.mounts import durability_warnings, mount_of
 
 
 def left_by_fastzk(found: ZooCfg) -> list[Remark]:
@@ -60,6 +61,23 @@ def left_by_zookeeper(found: ZooCfg, path: str, if_new: Fate) -> list[Remark]:
             other = f"or move {left} away, to go on with fastzk's: clients that ZooKeeper has served must be restarted then"
             return [Remark(Fate.REFUSED, f"{text}. Move {own} away, and {takes_over}; {other}")]
     return warnings
+
+
+def unused_log_disk(found: ZooCfg) -> list[Remark]:
+    """Where ZooKeeper's log had a disk of its own and ours has none.  One that may lose what is synced is not recommended."""
+    if not os.path.isdir(found.log_dir):
+        return []
+    own = Path(found.data_dir)
+    try:
+        theirs, data, log = (mount_of(each) for each in (found.log_dir, own, own / "log"))
+    except (OSError, ValueError):  # /proc is hidden, or who opens the directory says why
+        return []
+    if log.device != data.device or theirs.device == data.device:
+        return []
+    if theirs.kind == "overlay" or durability_warnings(Path(found.log_dir)):  # the first ends with its container
+        return []
+    text = f"{found.log_dir}: dataLogDir is on another disk than the log, which shares that of {own}, so writes may be slower"
+    return [Remark(Fate.MISSING, f"{text}. While the node is stopped, move {own}/log there and leave a link (docs/operating.md)")]
 
 
 def _times(directory: Path, *beginnings: str) -> list[float]:
