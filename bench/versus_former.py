@@ -256,15 +256,15 @@ def compare_catching_up(former: Path, scale: float) -> None:
 
 
 def compare_restart(former: Path, scale: float) -> None:
-    """With a short log, and with a long one that is not all applied."""
+    """With a short log, and with a long one that is not all applied; and with a small tree, where it is nearly all Python's."""
 
     def take(node: Node, _pair: int) -> float:
         took_s = first_read(node)
         node.kill9()
         return 1000 * took_s
 
-    znodes, blocks, behind = (stage.scaled(count, scale, 100) for count in (restart.ZNODES, restart.BLOCKS, restart.BEHIND))
-    for log, logged, unapplied in (("short", 100, 0), ("long", blocks, behind)):
+    many, blocks, behind = (stage.scaled(count, scale, 100) for count in (restart.ZNODES, restart.BLOCKS, restart.BEHIND))
+    for znodes, log, logged, unapplied in ((1000, "short", 100, 0), (many, "short", 100, 0), (many, "long", blocks, behind)):
         with both(former, 1, ["--workers", "1"]) as ensembles:
             nodes = [ensemble.node(1) for ensemble in ensembles]
             for node in nodes:

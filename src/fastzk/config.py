@@ -41,8 +41,7 @@ LOG_LEVELS = ("DEBUG", "INFO", "WARNING", "WARN", "ERROR")  # WARN is ZooKeeper'
 LOG_AREAS = ("admin", "asks", "engine", "gate", "links", "listen", "node", "reconfig", "snapshots", "supervisor", "tls", "worker")
 
 
-@dataclass(frozen=True, slots=True)
-class Option:
+class Option(NamedTuple):
     """An option of fastzk-node whose value becomes a field of NodeConfig as it is."""
 
     name: str

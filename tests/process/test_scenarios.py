@@ -302,7 +302,7 @@ def test_two_versions_go_first_in_turns_and_are_compared_pair_by_pair(capsys: py
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("part", versus_former.PARTS)
 def test_the_former_version_is_the_one_that_is_named(part: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    rows = {"loads": len(versus_former.LOADS), "sliced": 3, "lasting": 3, "catching-up": 4, "memory": 5}.get(part, 2)
+    rows = {"loads": len(versus_former.LOADS), "sliced": 3, "lasting": 3, "catching-up": 4, "restart": 3, "memory": 5}.get(part, 2)
     program, started = tmp_path / "node", tmp_path / "started"
     program.write_text(f'#!/bin/sh\ntouch {started}\nexec {shlex.join(node_command())} "$@"\n')
     program.chmod(0o755)

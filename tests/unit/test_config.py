@@ -349,8 +349,15 @@ def test_a_second_port_as_zookeeper_has_it_is_told_to_be_needless() -> None:
         parse_arguments(["--peers", "1=127.0.0.1:2891:3888"])
 
 
-def test_what_an_engine_has_no_use_for_is_not_imported_before_it_is_forked() -> None:
-    """Each of these would stay in the memory of all of a node's processes, and lengthen each start."""
-    program = "import sys; from fastzk.node.main import parse_arguments; parse_arguments([]); print(*sys.modules)"
+def test_what_an_engine_has_no_use_for_is_not_imported_before_it_runs() -> None:
+    """Each of these would stay in the memory of a node's processes, and lengthen each start."""
+    program = "import sys, fastzk.node.engine.engine, fastzk.node.main as main; main.parse_arguments([]); print(*sys.modules)"
     imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
     assert not {"base64", "ctypes", "datetime", "numpy", "shutil", "ssl", "zmq"} & set(imported)
+
+
+def test_engine_and_workers_import_their_own_once_they_are_forked() -> None:
+    """Side by side, where there are cores: a start with a small tree is shorter by nearly a tenth."""
+    program = "import sys, fastzk.node.main; print(*sys.modules)"
+    imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
+    assert not {"fastzk.node.engine.core", "fastzk.raft.peer", "fastzk.node.worker.worker"} & set(imported)

@@ -3,16 +3,15 @@
 import os
 import re
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 _IN_MEMORY = ("tmpfs", "ramfs")
 _VOLATILE = {"volatile", "fsync=volatile"}  # as older and newer kernels say it
 _FAST_COMMITS = re.compile(r"^[1-9]\d* (commits|ineligible)$", re.MULTILINE)
 
 
-@dataclass(frozen=True)
-class Mount:
+class Mount(NamedTuple):
     """A line of /proc/self/mountinfo; empty where the kernel does not tell."""
 
     device: str = ""  # major:minor

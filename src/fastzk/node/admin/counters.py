@@ -11,7 +11,7 @@ Rule: the order is that of `mntr`, as tools know it; what is new comes last."""
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from typing import NamedTuple
 
 # From one slot of the page to the next: 512 bytes.
 SLOT_COUNTERS = 64
@@ -30,8 +30,7 @@ HEARD = {"heard_first": 0, "heard_second": 64, "heard_third": 128, "heard_fourth
 FOREIGN = {name.replace("heard", "foreign"): first for name, first in HEARD.items()}  # and which are of another ensemble
 
 
-@dataclass(frozen=True, slots=True)
-class Counter:
+class Counter(NamedTuple):
     """One number, or one line of text."""
 
     by: str

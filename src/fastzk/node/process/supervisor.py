@@ -30,7 +30,6 @@ from fastzk.config import Address, ConfigError, NodeConfig
 from fastzk.node.admin.counter_page import STATS_BYTES
 from fastzk.node.admin.zk_config_text import config_lines, first_members_text
 from fastzk.node.engine.divergence import Diverged
-from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
 from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.process import child, log
@@ -300,6 +299,8 @@ class Supervisor:
             os._exit(status)
 
     def _run_engine(self) -> None:
+        from fastzk.node.engine.engine import Engine  # while the workers import theirs, on other cores
+
         setup = EngineSetup(
             config=self._config,
             arena_fd=self._arena_fd,
