@@ -14,8 +14,6 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from fastzk import paths
-
 # What may stand before an address, and says nothing new, where each protocol is spoken.
 NATIVE_SCHEMES = ("tcp",)
 ZOOKEEPER_SCHEMES = ("zk", "tcp")
@@ -107,7 +105,11 @@ def parse_hosts(hosts: Any, default_port: int, schemes: Collection[str] = NATIVE
             raise AddressError(f"{error} (address {number} of {text!r})" if len(places) > 1 else str(error)) from None
     if not found:
         raise AddressError(f"no host in {text!r}; right is, for example, 127.0.0.1:{default_port}")
-    return tuple(found), paths.normalise(chroot) if chroot else ""
+    if not chroot:
+        return tuple(found), ""
+    from fastzk.paths import normalise  # whose patterns a node does not wait for
+
+    return tuple(found), normalise(chroot)
 
 
 def scheme_of(text: str) -> str:

@@ -353,7 +353,7 @@ def test_what_an_engine_has_no_use_for_is_not_imported_before_it_runs() -> None:
     """Each of these would stay in the memory of a node's processes, and lengthen each start."""
     program = "import sys, fastzk.node.engine.engine, fastzk.node.main as main; main.parse_arguments([]); print(*sys.modules)"
     imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert not {"base64", "ctypes", "datetime", "numpy", "shutil", "ssl", "zmq"} & set(imported)
+    assert not {"base64", "ctypes", "datetime", "fastzk.paths", "numpy", "shutil", "ssl", "zmq"} & set(imported)
 
 
 def test_engine_and_workers_import_their_own_once_they_are_forked() -> None:

@@ -71,14 +71,14 @@ def parse_arguments(arguments: Sequence[str], *, is_import: bool = False) -> Nod
     """The configuration that the options ask for.  is_import: it may name a place where only ZooKeeper has data.
 
     Raises ConfigError; argparse itself exits with status 2."""
-    return _configuration(*_with_file(_named(arguments), is_import))
+    return _configuration(*_with_file(_parser(), _named(arguments), is_import))
 
 
 def zookeeper_log_dir(arguments: Sequence[str], data_dir: str) -> str | None:
     """Where ZooKeeper keeps the log that belongs to its dataDir, if the zoo.cfg among the options is of that one and says so.
 
     A copy of another server's files has its log elsewhere.  Raises ConfigError."""
-    zoo = _with_file(_named(arguments), is_import=True)[1]
+    zoo = _with_file(_parser(), _named(arguments), is_import=True)[1]
     is_its_own = bool(zoo.log_dir) and Path(zoo.data_dir).parent.resolve() == Path(data_dir).resolve()
     return zoo.log_dir if is_its_own else None
 
@@ -88,9 +88,10 @@ def _named(arguments: Sequence[str]) -> Sequence[str]:
     return ["--config", *arguments] if arguments and not arguments[0].startswith("-") else arguments
 
 
-def _with_file(arguments: Sequence[str], is_import: bool = False) -> tuple[argparse.Namespace, ZooCfg]:
+def _with_file(
+    parser: argparse.ArgumentParser, arguments: Sequence[str], is_import: bool = False
+) -> tuple[argparse.Namespace, ZooCfg]:
     """The options as given, or else as the zoo.cfg that they name has them; and what that comes to.  Raises ConfigError."""
-    parser = _parser()
     given = parser.parse_args(arguments, argparse.Namespace(id=None))  # without its default: myid counts where --id is not given
     path = given.check or given.config
     zoo = ZooCfg()
@@ -456,7 +457,7 @@ def _spans(cpus: Sequence[int]) -> str:
 
 def check(arguments: Sequence[str]) -> None:
     """Says what becomes of each line of the zoo.cfg that they name.  Raises ConfigError when no node would start so."""
-    _tell(*_with_file(arguments))
+    _tell(*_with_file(_parser(), arguments))
 
 
 def _tell(options: argparse.Namespace, zoo: ZooCfg) -> None:
@@ -486,8 +487,8 @@ def main() -> int:
             from fastzk.node.process.recover import main as recover  # it is needed once in a lifetime
 
             return recover(sys.argv[2:])
-        arguments = _named(sys.argv[1:])
-        options, zoo = _with_file(arguments)
+        parser, arguments = _parser(), _named(sys.argv[1:])
+        options, zoo = _with_file(parser, arguments)
         if options.check:
             _tell(options, zoo)
             return 0
@@ -501,7 +502,7 @@ def main() -> int:
         signal.signal(signal.SIGTERM, signal.default_int_handler)
         supervisor = Supervisor(config)
         try:
-            write_settings(config.data_dir, settings_of(_parser(), arguments, options, zoo, config))
+            write_settings(config.data_dir, settings_of(parser, arguments, options, zoo, config))
         except OSError as error:  # a full disk does not keep a node from trying
             logger.warning("%s: %s; `fastzk config show` does not know this start", config.data_dir, error.strerror)
         for warning in _disk_warnings(config):

@@ -10,17 +10,18 @@ a session expires in (timeout, timeout + grace_ms + bucket_ms] after it was last
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from fastzk.limits import SESSION_SPARED_MAX
 
 
-@dataclass(slots=True)
 class _Lease:
-    attach_zxid: int
-    timeout_ms: int
-    bucket: int
-    spared: int = 0  # how often it has had the benefit of lost news since it was heard of
+    __slots__ = ("attach_zxid", "bucket", "spared", "timeout_ms")
+
+    def __init__(self, attach_zxid: int, timeout_ms: int, bucket: int) -> None:
+        self.attach_zxid = attach_zxid
+        self.timeout_ms = timeout_ms
+        self.bucket = bucket
+        self.spared = 0  # how often it has had the benefit of lost news since it was heard of
 
 
 class ExpiryTable:

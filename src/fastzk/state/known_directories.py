@@ -17,7 +17,6 @@ Rule: what one node says of itself no other passes on, so that no error outlives
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from fastzk.state.founding import SoundState
 from fastzk.state.members import Members
@@ -29,12 +28,12 @@ MEMBERS_VERSION = 1027
 WRITES_SNAPSHOT = 1028
 
 
-@dataclass(slots=True)
 class _Other:
     """One other node, as it was heard last."""
 
-    uid: int
-    state: SoundState
+    def __init__(self, uid: int, state: SoundState) -> None:
+        self.uid = uid
+        self.state = state
 
 
 class KnownDirectories:

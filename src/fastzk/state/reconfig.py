@@ -29,10 +29,10 @@ from fastzk.errors import ErrorCode
 from fastzk.state.members import Asker, Member, Members, MembersError, Role
 from fastzk.wire.jute import BUFFER, LONG, RecordError, decode_fields
 
-_SERVER = re.compile(r"server\.([0-9]{1,18})\s*=\s*(\S+)")
+_SERVER = r"server\.([0-9]{1,18})\s*=\s*(\S+)"
 # host:port, then ZooKeeper's election port and the role; an IPv6 address stands in brackets.
-_WHERE = re.compile(r"(\[[^\]]*\]|[^:\[\]]+):([0-9]{1,5})(?::([0-9]{1,5}))?(?::([a-zA-Z]+))?")
-_CLIENTS = re.compile(r"(?:(\[[^\]]*\]|[^:\[\]]+):)?([0-9]{1,5})")
+_WHERE = r"(\[[^\]]*\]|[^:\[\]]+):([0-9]{1,5})(?::([0-9]{1,5}))?(?::([a-zA-Z]+))?"
+_CLIENTS = r"(?:(\[[^\]]*\]|[^:\[\]]+):)?([0-9]{1,5})"
 _ROLES: dict[str, Role] = {"participant": "voter", "observer": "observer"}
 FINALIZE = "finalize"
 ANY_HOST = "0.0.0.0"  # what ZooKeeper writes for clients that are told a port only
@@ -156,12 +156,12 @@ def _id(word: str) -> int:
 
 
 def _server(word: str) -> Member:
-    named = _SERVER.fullmatch(word)
+    named = re.fullmatch(_SERVER, word)
     if named is None:
         raise _senseless(f"{word[:80]!r} is not server.N=HOST:PORT...")
     place, semicolon, clients = named[2].partition(";")
-    where = _WHERE.fullmatch(place)
-    theirs = _CLIENTS.fullmatch(clients) if semicolon else None
+    where = re.fullmatch(_WHERE, place)
+    theirs = re.fullmatch(_CLIENTS, clients) if semicolon else None
     if where is None or (semicolon and theirs is None):
         raise _senseless(f"{word[:80]!r} is not server.N=HOST:PORT[:PORT][:ROLE][;[HOST:]PORT]")
     role = _ROLES.get((where[4] or "participant").lower())

@@ -8,15 +8,14 @@ With zeros it is the question: and what are yours?"""
 from __future__ import annotations
 
 import struct
-from dataclasses import dataclass
+from typing import NamedTuple
 
 CLOCK = 70
 
 _CLOCK = struct.Struct("<BQB")
 
 
-@dataclass(frozen=True, slots=True)
-class Clock:
+class Clock(NamedTuple):
     """An answer; with zeros the question."""
 
     wall_ms: int = 0

@@ -20,7 +20,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple
 
 from fastzk.addresses import Address, AddressError
@@ -46,8 +46,7 @@ class MemberLine(NamedTuple):
         return f"{self.host}:{self.port}"
 
 
-@dataclass(frozen=True, slots=True)
-class Doors:
+class Doors(NamedTuple):
     """Where clients come in to a node, as it tells the others."""
 
     named: Address | None = None  # by its operator, for all clients of ZooKeeper's protocol
@@ -76,7 +75,7 @@ class Doors:
         named, zk, native = map(_address, words[1:4])
         doors = cls(named, zk, native, tuple(int(word) for word in words[4:-1] if word.isdecimal()))
         tls = next((word.removeprefix(_TLS) for word in words[4:-1] if word.startswith(_TLS)), "")
-        return replace(doors, tls=_address(f"{doors._host}:{tls}" if tls.isdecimal() else tls))
+        return doors._replace(tls=_address(f"{doors._host}:{tls}" if tls.isdecimal() else tls))
 
 
 def are_doors(text: str) -> bool:

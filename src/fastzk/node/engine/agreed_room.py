@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from fastzk._core.apply.blocks import make_entry
@@ -40,17 +39,16 @@ TREE_BYTES, IS_FULL = 1025, 1026
 logger = logging.getLogger("fastzk.engine")
 
 
-@dataclass(slots=True)
 class _Node:
     """What one node can bear."""
 
-    tree_bytes: int  # 0: any
-    is_full: bool
-    heard_ms: int
+    def __init__(self, tree_bytes: int, is_full: bool, heard_ms: int) -> None:
+        self.tree_bytes = tree_bytes  # 0: any
+        self.is_full = is_full
+        self.heard_ms = heard_ms
 
 
-@dataclass(frozen=True, slots=True)
-class DiskRoom:
+class DiskRoom(NamedTuple):
     """What the next snapshot is to know of the disk."""
 
     log_bytes: int  # it is due after so much; 0: there is room for any

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 
 from fastzk.node.engine.disk_tasks import DiskTasks
@@ -21,14 +20,14 @@ PIECE_BYTES, PIECE_BYTES_MAX = 4 << 20, 16 << 20
 READ_BYTES = 1 << 20  # at a time
 
 
-@dataclass(slots=True)
 class _Piece:
     """Entries that the thread reads, or has read."""
 
-    first_index: int
-    last_index: int
-    logged_index: int  # where the log ended when it was begun
-    is_read: bool = False
+    def __init__(self, first_index: int, last_index: int, logged_index: int) -> None:
+        self.first_index = first_index
+        self.last_index = last_index
+        self.logged_index = logged_index  # where the log ended when it was begun
+        self.is_read = False
 
 
 class ReadingAhead:

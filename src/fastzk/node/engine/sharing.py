@@ -13,7 +13,6 @@ from __future__ import annotations
 import logging
 import math
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
 
@@ -36,19 +35,19 @@ AHEAD_BYTES = 4 << 20
 logger = logging.getLogger("fastzk.snapshots")
 
 
-@dataclass(slots=True)
 class _Fetch:
     """What one node fetches from here: how far it has come, and when it moved last."""
 
-    index: int
-    begin_ms: int
-    offset: int = -1
-    moved_ms: int = 0
-    is_whole: bool = False  # all of it was sent
-    offer: Offer | None = None  # None: nothing was read yet
-    # What was read last, and where.
-    held: bytes = b""
-    held_offset: int = 0
+    def __init__(self, index: int, begin_ms: int) -> None:
+        self.index = index
+        self.begin_ms = begin_ms
+        self.offset = -1
+        self.moved_ms = 0
+        self.is_whole = False  # all of it was sent
+        self.offer: Offer | None = None  # None: nothing was read yet
+        # What was read last, and where.
+        self.held = b""
+        self.held_offset = 0
 
     def piece(self, ask: Ask) -> bytes:
         """What is asked for, if all of it is held."""

@@ -57,9 +57,8 @@ def _container_limits(root: Path) -> Iterator[int]:
                 home, name = root / "sys/fs/cgroup/memory", "memory.limit_in_bytes"
             else:
                 continue
-            own = home / group.strip("/")
+            own = Path(group.strip("/"))
             for directory in (own, *own.parents):
-                if directory.is_relative_to(home):
-                    # "max" is no limit; in the first version a number is that no machine has.
-                    with contextlib.suppress(OSError, ValueError):
-                        yield int((directory / name).read_text())
+                # "max" is no limit; in the first version a number is that no machine has.
+                with contextlib.suppress(OSError, ValueError):
+                    yield int(Path(home, directory, name).read_text())

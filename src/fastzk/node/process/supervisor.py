@@ -19,7 +19,6 @@ import socket
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -76,16 +75,16 @@ _WHY_IT_ENDS = "the node ends, since what it cannot store it must not promise"
 logger = logging.getLogger("fastzk.supervisor")
 
 
-@dataclass(slots=True)
 class _Place:
     """A child that is started anew when it ends: one of the N workers, or the admin port's."""
 
-    name: str
-    place: int = -1  # of a worker
-    pid: int = 0
-    started_s: float = 0.0
-    backoff_s: float = 0.0
-    due_s: float = 0.0  # when to start it, while pid is 0
+    def __init__(self, name: str, place: int = -1) -> None:
+        self.name = name
+        self.place = place  # of a worker
+        self.pid = 0
+        self.started_s = 0.0
+        self.backoff_s = 0.0
+        self.due_s = 0.0  # when to start it, while pid is 0
 
 
 def check_tls_files(config: NodeConfig) -> None:

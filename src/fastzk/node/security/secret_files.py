@@ -24,9 +24,9 @@ FILE_BYTES_MAX = 1 << 20
 # So often at most a file is looked at.
 LOOK_S = 1.0
 
-_PROPERTY = re.compile(r"(?:-D)?zookeeper\.DigestAuthenticationProvider\.superDigest\s*=\s*")  # as ZooKeeper is told it
+_PROPERTY = r"(?:-D)?zookeeper\.DigestAuthenticationProvider\.superDigest\s*=\s*"  # as ZooKeeper is told it
 # What crypt(3) and htpasswd make of a password.
-_HASH = re.compile(r"\$(?:apr1|1|2[abxy]?|5|6|y|argon2\w+)\$\S{20,}|\{SHA\}[A-Za-z0-9+/]{27}=")
+_HASH = r"\$(?:apr1|1|2[abxy]?|5|6|y|argon2\w+)\$\S{20,}|\{SHA\}[A-Za-z0-9+/]{27}="
 
 # Files that every user can read, once the log has heard of them: a change is read by each process of the node.
 _told: set[str] = set()
@@ -96,7 +96,7 @@ def read_super_digest(path: str, environment: Mapping[str, str], algorithm: str 
     else:
         where = SUPER_DIGEST_VARIABLE
         lines = list(filter(None, [environment.get(SUPER_DIGEST_VARIABLE, "").strip()]))
-    digests = [_PROPERTY.sub("", line, count=1) for line in lines]
+    digests = [re.sub(_PROPERTY, "", line, count=1) for line in lines]
     if not path and not digests:
         return ""
     from fastzk.node.security.credentials import digest_of  # an engine has no use for it
@@ -127,7 +127,7 @@ def read_users(path: str) -> dict[str, str]:
             raise ConfigError(f"{where}: looks like an option; a line is USER:PASSWORD")
         if not user or not password or not line.isprintable() or "@" in user or '"' in user:
             raise ConfigError(f'{where}: expected USER:PASSWORD, printable, without @ or " in the name')
-        if _HASH.fullmatch(password):
+        if re.fullmatch(_HASH, password):
             raise ConfigError(f"{where}: looks like a hash of htpasswd; DIGEST-MD5 needs the password itself here")
         if user in users:
             raise ConfigError(f"{where}: the user stands there twice")
