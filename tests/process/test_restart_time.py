@@ -4,6 +4,8 @@ Method: a real node whose directory holds 200,000 znodes in a snapshot, 50,000 b
 applied; killed and started three times.  The bound is for a machine that does much else, so it finds what grows with the square
 of something, or a wait for a timeout; `bench/scenarios/restart.py` measures."""
 
+import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -11,7 +13,7 @@ import pytest
 from fastzk import Client
 from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.defs import CreateMode
-from fastzk.testing.ensemble import Ensemble, wait_for
+from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from fastzk.wire.records import Create
 from support.aged import first_read, grow
 from support.faults import HANG, Faults
@@ -32,6 +34,51 @@ def test_a_node_with_many_znodes_and_a_long_log_answers_soon(tmp_path: Path) -> 
             took_s = first_read(node)
             assert took_s < SECONDS
             node.kill9()
+
+
+def first_connection(node: Node) -> RawClient:
+    """Starts the node, and connects as soon as it listens."""
+
+    def connected() -> RawClient | None:
+        with suppress(ConnectionRefusedError):
+            return RawClient(node.zk, timeout_s=SECONDS)
+        return None
+
+    node.start()
+    found = wait_for(connected, SECONDS, "it to listen")
+    assert found is not None
+    return found
+
+
+@pytest.mark.parametrize("is_member", [False, True])
+def test_who_waits_for_the_only_voter_is_not_turned_away_just_before_it_serves(tmp_path: Path, is_member: bool) -> None:
+    """Its workers are there before its first entry is committed; and who is turned away pauses, Java's client for a second."""
+    ensemble = Ensemble(1, tmp_path, ["--workers", "1"])
+    node, (host, port) = ensemble.nodes[0], ensemble.peers[0]
+    node.command += ["--peers", f"1={host}:{port}"] if is_member else []
+    with ensemble:
+        assert node.stop() == 0
+        grow(node.data_dir, 20_000, 5000, 5000)
+        for _ in range(3):
+            begin_s = time.monotonic()
+            with first_connection(node) as raw:
+                try:
+                    raw.connect()
+                except (EOFError, ConnectionResetError):
+                    assert time.monotonic() - begin_s >= 1, "it was turned away, though its node has not taken a second"
+            node.kill9()
+
+
+def test_an_observer_whose_only_voter_is_away_lets_nobody_wait_for_ever(tmp_path: Path) -> None:
+    ensemble = Ensemble(2, tmp_path, ["--workers", "1"])
+    node = ensemble.node(2)
+    node.command[node.command.index("--peers") + 1] += ":observer"
+    try:
+        with first_connection(node) as raw, pytest.raises((EOFError, ConnectionResetError)):
+            raw.connect()
+        assert "not currently serving" in four_letter_word(node.zk, "srvr")
+    finally:
+        node.kill9()
 
 
 def test_the_time_that_a_start_reads_for_is_none_without_a_leader(tmp_path: Path, shim: Path) -> None:

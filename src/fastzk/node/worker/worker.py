@@ -139,7 +139,7 @@ class Worker:
         # The engine's ticks at the last look, how often they were the same, and whether that is too often to serve anybody.
         self._ticks = self._still_checks = 0
         self._is_engine_still = False
-        self._has_served = False
+        self._has_served = self._is_listening = False
         # As the engine has said last.
         self._status: tuple[int, int, int, int, int] | None = None
         self._asks: Queries | None = None
@@ -357,6 +357,7 @@ class Worker:
                     loop.hurry()
             if _monotonic_ms() >= second_ms:
                 second_ms = _monotonic_ms() + 1000
+                self._listen()
                 self._count_local_sessions()
                 self._check_lag()
                 if self._server.wants_all_limits:
@@ -372,10 +373,16 @@ class Worker:
     def _take_status(self) -> None:
         status = self._link.engine_status()
         assert status is not None, "a status has come"
-        is_first, self._status = self._status is None, status
+        self._status = status
         self._serve_as_told()
-        if is_first:
-            # Not before: who came earlier waits in the kernel's queue and is not turned away.
+        # The only voter serves in a moment, and its clients have no other node to go to: they wait for that, a second at most.
+        if self._has_served or self._config.voter_count > 1:
+            self._listen()
+
+    def _listen(self) -> None:
+        """Not before the engine has said how things are: who came earlier waits in the kernel's queue and is not turned away."""
+        if self._status is not None and not self._is_listening:
+            self._is_listening = True
             self._loop.listen(True)
             self._loop.hurry()
 
