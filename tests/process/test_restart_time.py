@@ -2,7 +2,8 @@
 
 Method: a real node whose directory holds 200,000 znodes in a snapshot, 50,000 blocks of log and 10,000 of them still to be
 applied; killed and started three times.  The bound is for a machine that does much else, so it finds what grows with the square
-of something, or a wait for a timeout; `bench/scenarios/restart.py` measures."""
+of something, or a wait for a timeout; `bench/scenarios/restart.py` measures.  Clients also connect as soon as a node listens,
+and see whether they are left to wait or turned away."""
 
 import time
 from contextlib import suppress
