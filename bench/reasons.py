@@ -53,8 +53,8 @@ REASONS = {
         "pyzmq alone hands over its bytes. Next: a receiving thread that stays away while calls follow each other closely."
     ),
     "counter": (
-        "A contended step is two writes, three reads and an event, where the floor's is one write. Sixteen clients share one "
-        "interpreter, and mostly wait for its lock. Next: an addition that the nodes do themselves."
+        "A step is one write, as the floor's is, and every sixteenth a read besides. Sixteen clients share one interpreter, and "
+        "mostly wait for its lock, so the recipe's own lines count. Next: these compiled."
     ),
     "memory": (
         "A znode with a path of 20 characters and 100 bytes of data takes 226 bytes of the arena: 112 for itself, 104 for its "

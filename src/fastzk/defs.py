@@ -39,6 +39,7 @@ class OpCode(IntEnum):
     SET_WATCHES2 = 105
     ADD_WATCH = 106
     WHO_AM_I = 107
+    ADD = 200  # fastzk's own: adds to the number that a znode holds
     CREATE_SESSION = -10
     CLOSE_SESSION = -11
     EPOCH = 0  # fastzk's own, in the log only, as those below: a leader begins

@@ -268,8 +268,8 @@ def test_no_change_of_a_counter_is_lost(clients: Clients, run: Run) -> None:
 
 
 def test_one_writes_the_changes_of_all_who_are_in_the_line(clients: Clients) -> None:
-    """Also in a function that the client calls, and of one who sleeps when it is his turn."""
-    counter = Counter(clients[0], "/counter")
+    """Also in a function that the client calls, and of one who sleeps when it is his turn.  No node adds to this form."""
+    counter = Counter(clients[0], "/counter", support_curator=True)
     counter += 1
     clients[1].ensure_path("/counter-__line__")
     sleeps = clients[1].create("/counter-__line__/sleeps__add__", b"+5", ephemeral=True, sequence=True)

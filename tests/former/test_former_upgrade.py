@@ -17,6 +17,7 @@ from fastzk._core.apply.blocks import entries
 from fastzk.defs import OpCode
 from fastzk.node.engine.logged_members import first_members
 from fastzk.node.main import parse_arguments
+from fastzk.recipes import Counter
 from fastzk.state.members import Members
 from fastzk.storage.data_directory import RULES_NAME, DataDirectory
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
@@ -116,6 +117,7 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
     with nodes, native_client(nodes.native_hosts, SESSION_S) as client:
         client.add_auth("digest", ":".join(USER))
         fill(client)
+        assert [Counter(client, "/counter").add(1) for _ in range(2)] == [1, 2]
 
         def fill_a_segment() -> None:
             for _ in range(3):
@@ -138,9 +140,11 @@ def test_until_an_upgrade_is_ended_nothing_is_stored_that_the_former_version_doe
         fastzk(tmp_path, "finalize", FASTZK_SERVERS=nodes.native_hosts, FASTZK_AUTH=f"digest:{SUPER}")
         assert IS_OPEN not in status_of(tmp_path, nodes)
         wait_for(lambda: are_open(nodes) == {False}, 30, "all nodes to say that the upgrade is ended")
-        client.set("/open", b"by new rules")
+        assert Counter(client, "/counter").add(1) == 3
+        with native_client(nodes.nodes[0].native_host, SESSION_S) as witness:
+            assert Counter(witness, "/counter").value == 3
         assert nodes.nodes[0].stop() == 0
-        assert OpCode.RULES in logged(nodes.nodes[0]) - known
+        assert {OpCode.RULES, OpCode.ADD} <= logged(nodes.nodes[0]) - known
         assert ends_by_naming(nodes.nodes[0])
         nodes.restart(nodes.nodes[0])
 

@@ -30,7 +30,7 @@ from support.told import Teller
 tell = Teller(sys.argv[2])
 def count():
     with Client(sys.argv[1], timeout=4.0) as client:
-        counter = Counter(client, "/counter")
+        counter = Counter(client, "/counter", support_curator=sys.argv[3] == "True")
         while not os.path.exists(sys.argv[2] + ".end"):
             tell(counter.add(1))
 threads = [threading.Thread(target=count) for _ in range({CLIENTS})]
@@ -41,12 +41,15 @@ for thread in threads:
 """
 
 
-def test_each_change_counts_once_while_contenders_and_leaders_are_killed(ensemble: Ensemble, tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_curators", [False, True], ids=["added by the nodes", "written by the clients"])
+def test_each_change_counts_once_while_contenders_and_leaders_are_killed(
+    ensemble: Ensemble, tmp_path: Path, is_curators: bool
+) -> None:
     told = tmp_path / "told"
     told.touch()
 
     def start() -> subprocess.Popen[bytes]:
-        return subprocess.Popen([sys.executable, "-c", CONTENDER, ensemble.native_hosts, str(told)])
+        return subprocess.Popen([sys.executable, "-c", CONTENDER, ensemble.native_hosts, str(told), str(is_curators)])
 
     def sums() -> list[int]:
         return [int(line) for line in told.read_text().splitlines()]
@@ -79,4 +82,4 @@ def test_each_change_counts_once_while_contenders_and_leaders_are_killed(ensembl
     assert len(set(found)) == len(found), "a sum was told twice"
     with Client(ensemble.native_hosts) as client:
         client.sync("/")
-        assert 0 <= Counter(client, "/counter").value - len(found) <= KILLS * CLIENTS
+        assert 0 <= Counter(client, "/counter", support_curator=is_curators).value - len(found) <= KILLS * CLIENTS

@@ -16,6 +16,7 @@ import pytest
 from fastzk import Client
 from fastzk.node.engine.agreed_settings import ASK_MS
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE
+from fastzk.recipes import Counter
 from fastzk.testing.ensemble import Ensemble, Node, node_command, wait_for
 from support.chaos.namespaces import NoNamespaces
 from support.command import fastzk
@@ -117,6 +118,15 @@ def test_a_node_of_a_former_version_has_nothing_to_complain_of_under_a_new_leade
             client.set("/led", b"by a new node")
         assert old.mode() == "follower"
         assert "dropped a message" not in old.log_path.read_text()[said:]
+
+
+@pytest.mark.parametrize("former_count", [1, 2])
+def test_a_counter_counts_at_nodes_of_both_versions(former: Path, disk: Path, former_count: int) -> None:
+    with mixed(former, disk, former_count) as ensemble:
+        for total, node in enumerate(ensemble.nodes * 2, 1):
+            with Client(node.native_host, follow_members=False) as client:
+                assert Counter(client, "/counter").add(1) == total
+        assert all(node.is_running for node in ensemble.nodes)
 
 
 @pytest.mark.parametrize("former_count", [1, 2])

@@ -12,11 +12,11 @@ from fastzk._core.apply.blocks import make_entry
 from support.model import Model, packed
 
 NODE_ID, OTHER_NODE_ID = 1, 2
-RULES_MAX = 3
+RULES_MAX = 5
 TIME_MS = 1_700_000_000_000
 SESSION_IDS = (0x0100000000000001, 0x0100000000000002, 0x02FFFFFFFFFFFFFF)
 CREATE, DELETE, SET_DATA, SET_ACL, SYNC, CHECK, MULTI, CREATE2, RECONFIG = 1, 2, 5, 7, 9, 13, 14, 15, 16
-CREATE_CONTAINER, REAP, CREATE_TTL = 19, 20, 21
+CREATE_CONTAINER, REAP, CREATE_TTL, ADD = 19, 20, 21, 200
 CREATES = (CREATE, CREATE2, CREATE_CONTAINER, CREATE_TTL)
 CREATE_SESSION, CLOSE_SESSION, ATTACH_SESSION, IDENTIFY, CONFIG, RECONFIGURED = -10, -11, -12, -13, -14, -17
 CLOCK, RULES, ROOM, PART, WHOLE = -18, -19, -20, -21, -22
@@ -39,6 +39,7 @@ QUOTA_TEXTS = (
     b"count=1,bytes=1=;byteHardLimit=9;countHardLimit=2", b"", b"garbage", b"count=", b"count==5", b"zzz=7;aaa=8,,count=+4=x",
     b",count=1", b"count=1,", b"bytes=9223372036854775807", b"bytes=9223372036854775808", b"=5", b"count=--1", b";,",
 )  # fmt: skip
+NUMBERS = (b"0", b"9", b"-1", b"99", b"007", b"-0", b"9" * 18, b"-" + b"9" * 18, b"1" + b"0" * 18, b"-", b"+1", b"1 ", b"1.0")
 
 
 def acl(*ids: tuple[int, bytes | None, bytes | None]) -> bytes:
@@ -124,7 +125,7 @@ def commands_of(ops: st.SearchStrategy[int], parts: st.SearchStrategy[tuple[Comm
             *[st.sampled_from(LIKELY_PATHS)] * 9, *[st.sampled_from(QUOTA_PATHS)] * 3, st.sampled_from(PATHS),
         ),
         pick=st.one_of(st.none(), *[st.integers(0, 10**6)] * 3),
-        data=st.one_of(st.none(), st.binary(max_size=20), st.sampled_from(QUOTA_TEXTS)),
+        data=st.one_of(st.none(), st.binary(max_size=20), st.sampled_from(QUOTA_TEXTS), st.sampled_from(NUMBERS)),
         acl=mostly(OPEN, *ACLS),
         flags=st.sampled_from([0] * 40 + [1] * 20 + [2, 3] * 10 + [4, 5, 6] * 8 + [7, -1]),
         ttl=st.sampled_from([1, 5000, 5000, 60_000, 1 << 39, (1 << 40) - 1, 1 << 40, 0, -1]),
@@ -139,10 +140,10 @@ def commands_of(ops: st.SearchStrategy[int], parts: st.SearchStrategy[tuple[Comm
     )  # fmt: skip
 
 
-# setACL may not be part of a multi; a multi that has it, or sync, is refused as a whole.
-PARTS = commands_of(st.sampled_from([op for op in WRITES * 6 if op != SET_ACL] + [CHECK] * 20 + [SYNC, SET_ACL]), st.just(()))
+# setACL may not be part of a multi; a multi that has it, or sync or add, is refused as a whole.
+PARTS = commands_of(st.sampled_from([op for op in WRITES * 6 if op != SET_ACL] + [CHECK] * 20 + [SYNC, SET_ACL, ADD]), st.just(()))
 COMMANDS = st.lists(
-    commands_of(st.sampled_from(WRITES * 2 + [MULTI] * 20 + [REAP] * 6 + OTHERS), st.lists(PARTS, max_size=4).map(tuple)),
+    commands_of(st.sampled_from(WRITES * 2 + [MULTI] * 20 + [REAP, ADD] * 6 + OTHERS), st.lists(PARTS, max_size=4).map(tuple)),
     min_size=20,
     max_size=60,
 )
@@ -198,6 +199,8 @@ def path_of(command: Command, model: Model) -> bytes | None:
     if command.pick is None:
         return command.path
     paths = sorted(path for path in model.znodes if len(path) < 100)
+    if command.op == ADD:
+        paths = [path for path in paths if (model.znodes[path].data or b"").lstrip(b"-").isdigit()] or paths
     path = paths[command.pick % len(paths)]
     if command.op not in CREATES:
         return path
@@ -227,6 +230,8 @@ def record_of(command: Command, model: Model) -> bytes:
         body += packed(command.data) + struct.pack(">i", version)
     elif command.op == SET_ACL:
         body += command.acl + struct.pack(">i", version)
+    elif command.op == ADD:
+        body += struct.pack(">q", command.ttl)
     elif command.op in (DELETE, CHECK):
         body += struct.pack(">i", version)
     return body

@@ -57,6 +57,7 @@ REPLIES = st.one_of(
     st.tuples(st.just(OpCode.GET_DATA), st.tuples(DATA, STATS)),
     st.tuples(st.sampled_from([OpCode.EXISTS, OpCode.SET_DATA, OpCode.SET_ACL]), STATS),
     st.tuples(st.just(OpCode.DELETE), st.none()),
+    st.tuples(st.just(OpCode.ADD), LONGS),
     st.tuples(st.sampled_from([OpCode.CREATE, OpCode.SYNC]), TEXTS),
     st.tuples(st.just(OpCode.CREATE2), st.tuples(TEXTS, STATS)),
     st.tuples(st.just(OpCode.GET_CHILDREN), NAMES),

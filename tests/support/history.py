@@ -375,9 +375,9 @@ class Tap:
         if response.timeout_ms == 0 or session_id == 0:
             self.lost("expired", now_ns)
             return
-        if connection.session_id != session_id or response.protocol_version == 0:
+        is_read_only, has_results = bool(response.is_read_only), bool(response.protocol_version & 1)
+        if connection.session_id != session_id or not has_results:
             self._lost.clear()
-        is_read_only, has_results = bool(response.is_read_only), response.protocol_version == 1
         self._into.connected(connection, session_id, response.timeout_ms, has_results, is_read_only, now_ns)
 
 

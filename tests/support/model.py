@@ -12,6 +12,7 @@ A multi that fails is taken back: `_keep` notes how a znode was before a multi c
 What the words mean is in model_rules.py, what a write asks for in model_operations.py, a znode in model_znode.py, quotas are in
 model_quota.py, what is over in model_past.py, large writes and what there is room for in model_room.py."""
 
+import re
 import struct
 from collections import deque
 from dataclasses import replace
@@ -19,6 +20,7 @@ from typing import NamedTuple
 
 from support import model_quota as quota
 from support.model_operations import (
+    ADD,
     CHECK,
     CREATE,
     CREATE2,
@@ -68,6 +70,7 @@ __all__ = ["PATH_SIZE_MAX", "SUFFIX_SIZE_MAX", "Model", "Outcome", "Reader", "Wr
 
 EPOCH, CREATE_SESSION, CLOSE_SESSION, ATTACH_SESSION, IDENTIFY, CONFIG, RECONFIGURED, REAP = 0, -10, -11, -12, -13, -14, -17, 20
 CLOCK, RULES, ROOM, PART, WHOLE = -18, -19, -20, -21, -22
+RULES_WITH_ADD = 5
 OK, SYSTEM_ERROR, RUNTIME_INCONSISTENCY, CONNECTION_LOSS, MARSHALLING_ERROR = 0, -1, -2, -4, -5
 UNIMPLEMENTED, BAD_ARGUMENTS = -6, -8
 NO_NODE, NO_AUTH, BAD_VERSION, NO_CHILDREN_FOR_EPHEMERALS, NODE_EXISTS = -101, -102, -103, -108, -110
@@ -328,7 +331,18 @@ class Model:
         if entry.op in (*CREATES, DELETE, SET_DATA, SET_ACL):
             body, changes = self._operation(taken(entry.op, reader), entry.session_id, session.identities, now)
             return Outcome(OK, body, tuple(changes))
+        if entry.op == ADD and self.rules >= RULES_WITH_ADD:
+            return self._add(reader.string(), reader.long(), entry.session_id, session.identities, now)
         raise WriteError(UNIMPLEMENTED)
+
+    def _add(self, path: bytes | None, amount: int, session_id: int, who: tuple[Id, ...], now: Moment) -> Outcome:
+        if path is None or not is_valid_path(path):
+            raise WriteError(BAD_ARGUMENTS)
+        data = self._permitted(path, PERM_READ, who).data or b""
+        if not re.fullmatch(rb"-?[0-9]{1,18}", data) or max(abs(amount), abs(total := int(data) + amount)) >= 10**18:
+            raise WriteError(BAD_ARGUMENTS)
+        _, changes = self._operation((SET_DATA, path, b"%d" % total, -1), session_id, who, now)
+        return Outcome(OK, struct.pack(">q", total), tuple(changes))
 
     def _multi(self, reader: Reader, session_id: int, session: Session, now: Moment) -> Outcome:
         operations = [settled(operation) for operation in iterate(reader)]

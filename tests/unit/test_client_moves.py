@@ -13,7 +13,8 @@ from fastzk.wire import records
 from fastzk.wire.jute import STRING, encode_fields
 from support.client_script import DATA_REPLY, SESSION_ID, Script, get, put
 
-REMEMBERS, FOLLOWS, SENT, ASKS = 1, 2, 4, 8
+REMEMBERS, FOLLOWS, SENT = 1, 2, 4
+ASKS = 8 | 16  # how large a request may be, and whether the server adds
 
 
 def move(address: str | None) -> bytes:

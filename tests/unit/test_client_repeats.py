@@ -23,6 +23,7 @@ from fastzk.errors import (
     ErrorCode,
     NoWatcherError,
     SessionExpiredError,
+    UnimplementedError,
 )
 from fastzk.wire import records
 from fastzk.wire.records import SetWatches, SetWatches2
@@ -44,6 +45,28 @@ def answers(script: Script) -> list[tuple[str | None, type[Exception] | None]]:
 
 
 # ---- writes
+
+
+@pytest.mark.parametrize("adds", [True, False])
+def test_an_add_goes_to_no_server_that_does_not_know_it(adds: bool) -> None:
+    """Such a one would end the connection, each time."""
+    script = Script(version=1 | 16).connect()
+    for request in (records.Add("/n", 1), put("/2")):
+        script.submit(request)
+    assert sent(script) == [(1, "/n"), (2, "/2")]
+    script.version = 1 | 16 * adds
+    script.lose()
+    script.connect()
+    assert answers(script) == ([] if adds else [("/n", UnimplementedError)])
+    assert sent(script) == [(1, "/n")] * adds + [(2, "/2")]
+
+
+def test_a_server_that_adds_need_not_remember() -> None:
+    script = Script(version=16).connect()
+    script.submit(records.Add("/n", 1))
+    assert sent(script) == [(1, "/n")]
+    script.lose()
+    assert answers(script) == [("/n", ConnectionLoss)]
 
 
 def test_what_is_unanswered_is_sent_again_in_order_under_its_xid() -> None:
@@ -140,7 +163,7 @@ def test_a_session_that_is_over_takes_its_writes_along() -> None:
     script.respond(timeout_ms=0, session_id=0)
     assert answers(script) == [("/1", SessionExpiredError)]
     script.tick()
-    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 11)
+    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 27)
 
 
 def test_a_write_that_was_sent_is_not_said_to_be_undone() -> None:

@@ -31,7 +31,7 @@ def test_a_new_session() -> None:
     script = Script()
     script.tick()
     assert script.session.address == Address("h0", 2281)
-    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 11)
+    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 27)
     script.respond(timeout_ms=6000)
     assert script.take() == [StateChange(KeeperState.CONNECTED, f"session {SESSION_ID:#x} at {script.session.address}")]
     assert (script.session.session_id, script.session.password) == (SESSION_ID, PASSWORD)
@@ -41,7 +41,7 @@ def test_a_new_session() -> None:
 def test_a_given_session_is_gone_on_with() -> None:
     script = Script(client_id=(SESSION_ID, PASSWORD))
     script.tick()
-    assert script.greet() == records.ConnectRequest(0, 9000, SESSION_ID, PASSWORD, False, 10)
+    assert script.greet() == records.ConnectRequest(0, 9000, SESSION_ID, PASSWORD, False, 26)
 
 
 def test_after_a_loss_the_session_goes_on_at_the_next_host() -> None:
@@ -55,7 +55,7 @@ def test_after_a_loss_the_session_goes_on_at_the_next_host() -> None:
     script.tick()
     assert script.session.attempt == 2
     assert script.session.address == Address("h1", 2281)
-    assert script.greet() == records.ConnectRequest(0x500000007, 9000, SESSION_ID, PASSWORD, False, 11)
+    assert script.greet() == records.ConnectRequest(0x500000007, 9000, SESSION_ID, PASSWORD, False, 27)
 
 
 def test_hosts_are_tried_without_pause_until_all_have_failed() -> None:
@@ -313,7 +313,7 @@ def test_expiry_ends_everything_and_a_new_session_follows() -> None:
     ]
     assert answers[0].error is not answers[1].error
     script.tick()
-    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 11)
+    assert script.greet() == records.ConnectRequest(0, 9000, 0, NO_PASSWORD, False, 27)
 
 
 # ---- time

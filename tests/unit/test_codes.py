@@ -18,7 +18,7 @@ import pytest
 import fastzk
 from fastzk import defs
 from fastzk._core.apply.blocks import count_entries, make_entry, seal
-from fastzk._core.apply.machine import Machine
+from fastzk._core.apply.machine import RULES, Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import format_tree
 from fastzk.client.call import Call
@@ -27,7 +27,7 @@ from fastzk.errors import ErrorCode
 from fastzk.node.engine import worker_links
 from fastzk.wire import blocks, records
 from support.items import parse_items
-from support.serving import Node, connected, framed
+from support.serving import Node, connected, framed, move
 
 
 class Row(NamedTuple):
@@ -48,6 +48,7 @@ ROWS = [
 ]
 POSSIBLE = range(-64, 256)
 UNIMPLEMENTED = ErrorCode.UNIMPLEMENTED
+NEWEST_RULES = make_entry(OpCode.RULES, RULES.to_bytes(4, "little"))
 
 
 def codes(*kinds: str) -> set[int]:
@@ -113,7 +114,10 @@ def test_the_manual_has_the_body_of_every_entry() -> None:
 def test_a_client_is_answered_what_the_table_has_for_it_and_nothing_it_sends_ends_the_engine() -> None:
     passed_on, refused = set(), set()
     for op in POSSIBLE:
-        client = connected(Node((b"/",)))
+        node = Node((b"/",))
+        node.propose(NEWEST_RULES)
+        move(node)
+        client = connected(node)
         client.send(framed(struct.pack(">ii", 5, op)))
         count, entries = client.server.take_writes()
         assert count_entries(entries, node_id=1) == count, f"the engine would end at operation {op}"
@@ -151,7 +155,7 @@ def test_everything_that_is_logged_is_applied() -> None:
         zxid = 1 << 32
         create = make_entry(OpCode.CREATE_SESSION, struct.pack(">i", 4000) + bytes(16), session_id=7, serial=77)
         entry = make_entry(op, b"", session_id=7, attach_zxid=zxid, serial=1, node_id=1, worker=5)
-        machine.apply(seal([create, entry], 2, 1, zxid, 1000, 0))
+        machine.apply(seal([create, NEWEST_RULES, entry], 3, 1, zxid, 1000, 0))
         if UNIMPLEMENTED in {item.err for item in parse_items(machine.take_items(5))}:
             unknown.add(op)
     # A reconfig is carried out by the leader.

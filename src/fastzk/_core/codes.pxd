@@ -34,6 +34,7 @@ cdef extern from "operations.h" nogil:
         OPCODE_SET_WATCHES2
         OPCODE_ADD_WATCH
         OPCODE_WHO_AM_I
+        OPCODE_ADD
         OPCODE_EPOCH
         OPCODE_CREATE_SESSION
         OPCODE_CLOSE_SESSION

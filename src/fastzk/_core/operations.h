@@ -48,6 +48,7 @@
     ROW(OPCODE_SET_WATCHES2,             105, READ,    rewatch_judge)            \
     ROW(OPCODE_ADD_WATCH,                106, LOCAL,   answer_watch)             \
     ROW(OPCODE_WHO_AM_I,                 107, READ,    identities_tell)          \
+    ROW(OPCODE_ADD,                      200, WRITE,   judge_add)                \
     ROW(OPCODE_EPOCH,                      0, LEADER,  pass_by)                  \
     ROW(OPCODE_CREATE_SESSION,           -10, SESSION, create_session_apply)     \
     ROW(OPCODE_CLOSE_SESSION,            -11, SESSION, close_session_apply)      \

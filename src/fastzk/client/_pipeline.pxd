@@ -23,6 +23,7 @@ cdef class Pipeline:
     cdef public int64_t last_zxid       # the highest that an answer had
     cdef public int logged_count        # of the pending ones: those that the server has to remember the results of
     cdef public bint is_remembered      # the server in use remembers results, or the last one did
+    cdef public bint may_add            # it knows OpCode.ADD, or the last one did
     cdef public int request_bytes_max   # that the server in use takes, or the last one did
     cdef public double sent_at          # when something was sent last, and when something came
     cdef public double heard_at

@@ -12,6 +12,7 @@ class Pipeline:
     last_zxid: int
     logged_count: int
     is_remembered: bool
+    may_add: bool
     request_bytes_max: int
     sent_at: float
     heard_at: float

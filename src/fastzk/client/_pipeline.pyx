@@ -71,7 +71,8 @@ cdef enum:
     FORM_STRINGS_STAT
     FORM_ACLS_STAT
     FORM_RESULTS
-    FORMS = 128
+    FORM_LONG
+    FORMS = 256
 
 cdef unsigned char[FORMS] _forms
 for _op in range(FORMS):
@@ -87,6 +88,7 @@ _forms[OpCode.GET_ACL] = FORM_ACLS_STAT
 _forms[OpCode.MULTI] = _forms[OpCode.MULTI_READ] = FORM_RESULTS
 _forms[OpCode.CREATE_CONTAINER] = _forms[OpCode.CREATE_TTL] = FORM_STRING_STAT
 _forms[OpCode.CHECK] = FORM_EMPTY
+_forms[OpCode.ADD] = FORM_LONG
 # Those that can stand in a multi.
 cdef unsigned char[FORMS] _forms_within
 for _op in range(FORMS):
@@ -268,6 +270,8 @@ cdef object decode(int op, const char *data, Py_ssize_t size):
 
 cdef object _value(jute_t *reader, int form):
     value = stat = None
+    if form == FORM_LONG:
+        return jute_long(reader)
     if form == FORM_DATA_STAT:
         value = _data(reader)
     elif form == FORM_STRING or form == FORM_STRING_STAT:

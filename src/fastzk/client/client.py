@@ -34,11 +34,12 @@ from fastzk.client.holder import Calls
 from fastzk.client.hosts import HostRing, Hosts, parse_hosts
 from fastzk.client.identities import Identities
 from fastzk.client.persistent import PersistentWatches
+from fastzk.client.results import AsyncResult
 from fastzk.client.retry import Backoff, Retry
 from fastzk.client.server_connection import NO_TLS
 from fastzk.client.session import Phase, Session
 from fastzk.data import ACL, OPEN_ACL_UNSAFE
-from fastzk.defs import TLS_PORT, ClientState, KeeperState
+from fastzk.defs import TLS_PORT, ClientState, KeeperState, OpCode
 from fastzk.errors import AuthFailedError, ClientTimeoutError, ConfigurationError, ConnectionLoss, FastzkError, TlsError
 from fastzk.transport.spoken import advice
 
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 Listener = Callable[[ClientState], object]
+_ADD = int(OpCode.ADD)
 AS_MADE = -1.0  # a time for start(): the client's own connect_timeout
 LOOK_S = 0.1  # between two looks whether it is of any use to wait for a server
 
@@ -252,6 +254,14 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         told = f"{self!r} was forgotten, and its session ends: call stop(), or use `with`"
         driver.forsake()
         warnings.warn(told, ResourceWarning, source=self, stacklevel=2)
+
+    def _add(self, path: str, amount: int) -> AsyncResult[int] | None:
+        """Has the servers add to the number of a znode, for its sum; None where they cannot be asked to."""
+        session = self._session
+        if session is None or not session.flow.may_add:
+            return None
+        path = self._checked_path(path)
+        return self._ask(_ADD, values.path_flag(self.chroot, path, None) + amount.to_bytes(8, "big", signed=True), path)
 
     # ---- state
 

@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 NOT_ACCEPTED = "the server does not accept who we say we are"
 # Bits of protocolVersion: results are wanted, or kept; we go where we are sent; we were sent here; how large may a request be?
 _REMEMBERS, _FOLLOWS, _SENT, _ASKS = 1, 2, 4, 8
+_ADDS = 16  # does the server know OpCode.ADD?
 FAREWELL = b""  # the message that says, either way: this connection is over
 NO_PASSWORD = bytes(PASSWORD_SIZE)
 _NOT_CLOSED = "stopped, and no server has answered: the session may live until it times out"
@@ -108,8 +109,8 @@ class Session:
         # What is said next while the connection is not open yet, and the exchanges of SASL that are left.
         self._opening: bytes | None = None
         self._proofs: list[Proof] = []
-        # Of the server in use: whether it does and we may ask it to; the largest request.
-        self._remembers, self._takes = False, limits.FRAME_BYTES_MAX
+        # Of the server in use: whether it does and we may ask it to; whether it adds; the largest request.
+        self._remembers, self._adds, self._takes = False, False, limits.FRAME_BYTES_MAX
         self._is_ping_due = False
         self._pings: deque[float] = deque()  # when those were sent that are not answered
         # A server has sent us where we are going now; and whether our connection stood then, and the user believes that it does.
@@ -298,7 +299,7 @@ class Session:
 
     def _connect_request(self) -> records.ConnectRequest:
         timeout_ms = int(self._wanted_timeout_s * 1000)
-        version = _ASKS | (_REMEMBERS if self._can_repeat else 0)
+        version = _ASKS | _ADDS | (_REMEMBERS if self._can_repeat else 0)
         if self._moves_failed < limits.MOVES_FAILED_MAX:
             version |= _FOLLOWS
         if self._is_sent or self._moves_failed:  # who could not get there is not to be sent there again
@@ -322,7 +323,8 @@ class Session:
         self.password = response.password
         self.flow.asked_at = self._greeted_at
         self.timeout_s = response.timeout_ms / 1000
-        self._remembers = self._can_repeat and response.protocol_version >= _REMEMBERS
+        self._remembers = self._can_repeat and bool(response.protocol_version & _REMEMBERS)
+        self._adds = bool(response.protocol_version & _ADDS)
         self._takes = response.request_bytes_max or limits.FRAME_BYTES_MAX
         if credentials := [credential for scheme, credential in self._credentials if scheme == "sasl"]:
             from fastzk.client.proof import Proof  # with hashes: nobody else waits for them
@@ -361,8 +363,8 @@ class Session:
             self._moves_failed = 0
         self._is_sent = self._is_moving = False
         is_less = self._takes < self.flow.request_bytes_max
-        self.flow.is_remembered, self.flow.request_bytes_max = self._remembers, self._takes
-        if is_less or not self.flow.is_remembered:
+        self.flow.is_remembered, self.flow.may_add, self.flow.request_bytes_max = self._remembers, self._adds, self._takes
+        if is_less or not (self._remembers and self._adds):
             self._fail_each(unanswered.take_unfit(self.flow))
         self._begin_prelude()
         if self._close_call is not None and self._close_call not in self.flow.queue:

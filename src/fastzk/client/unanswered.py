@@ -14,7 +14,7 @@ from fastzk import limits
 from fastzk.client._pipeline import Pipeline
 from fastzk.client.call import Call
 from fastzk.defs import OpCode
-from fastzk.errors import AnswerLostError, ConnectionLoss, FastzkError, NoAuthError, NoNodeError
+from fastzk.errors import AnswerLostError, ConnectionLoss, FastzkError, NoAuthError, NoNodeError, UnimplementedError
 
 Failed = list[tuple[Call, FastzkError]]
 
@@ -49,7 +49,7 @@ def take_back(flow: Pipeline) -> Failed:
 
 
 def take_unfit(flow: Pipeline) -> Failed:
-    """Out of the queue: what is too large for a new server, and writes that it would do again."""
+    """Out of the queue: what is too large for a new server or unknown to it, and writes that it would do again."""
     again: list[Call] = []
     failed: Failed = []
     for call in flow.queue:
@@ -58,6 +58,9 @@ def take_unfit(flow: Pipeline) -> Failed:
             failed.append((call, loss_of(call)))
         elif excess is not None:
             failed.append((call, excess))
+        elif call.op == OpCode.ADD and not flow.may_add:
+            # It was not done before, either: the rules that have it done keep such a server out.
+            failed.append((call, UnimplementedError(call.path or "")))
         else:
             again.append(call)
     flow.queue = deque(again)

@@ -8,10 +8,14 @@
     /app/visits-__line__                  the changes of those who found others at it
                         /5f0c...__add__0000000004     "+1": to be made;  "=41": was made, when the number was 41
 
+Nodes add whole numbers themselves, in one write.  What they cannot (a float, Curator's form, the first change), and all where
+the servers are others or an upgrade is open, is done by the client:
+
 Rule: the znode's version decides: a change is written only over the value that it was made from.
 Rule: after a change of its own a counter knows value and version, so the next one costs one write and no read.
 Rule: of those who come at the same time, one writes the sum of all changes, and what each of them has found, in one transaction.
-So many changes take the time of one.  A change whose maker has died before is not made."""
+So many changes take the time of one.  A change whose maker has died before is not made.
+Rule: who has the nodes add looks at the line now and then, and joins it if somebody is there, who else would always be too late."""
 
 import struct
 from collections.abc import Callable
@@ -20,7 +24,9 @@ from typing import Any, Generic, NamedTuple, Self, TypeVar, cast
 
 from fastzk import paths
 from fastzk.client.client import Client
-from fastzk.errors import BadVersionError, NoAuthError, NoNodeError, SessionExpiredError
+from fastzk.client.results import AsyncResult
+from fastzk.data import ZnodeStat
+from fastzk.errors import BadArgumentsError, BadVersionError, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
 from fastzk.recipes.contenders import Place, number_of, numbered
 from fastzk.recipes.waiting import News, Steps, wait_through
 from fastzk.recipes.znodes import check_type, checked_client, delete_later
@@ -33,6 +39,8 @@ _SLIPS = numbered((_KIND,))
 _TO_MAKE, _MADE = b"+", b"="
 _PATIENCE_S = 0.5
 _TOGETHER_MAX = 256  # changes in one transaction
+_AMOUNT_MAX = 10**18 - 1  # that nodes add
+_LOOK_EVERY = 16  # changes that the nodes make, for one look at the line
 
 
 class _Last(NamedTuple, Generic[Number]):
@@ -40,6 +48,11 @@ class _Last(NamedTuple, Generic[Number]):
 
     value: Number
     version: int
+
+
+def _has_slips(line: AsyncResult[ZnodeStat | None]) -> bool:
+    line.wait()
+    return line.value is not None and line.value.children_count > 0
 
 
 class Counter(Generic[Number]):
@@ -66,6 +79,9 @@ class Counter(Generic[Number]):
         self._is_contended = False
         # False when the ACL of others' changes does not allow it.
         self._makes_others = True
+        # How many changes the nodes have made, and whether somebody was in the line at the last of them.
+        self._added_count = 0
+        self._is_awaited = False
 
     @property
     def value(self) -> Number:
@@ -82,10 +98,14 @@ class Counter(Generic[Number]):
 
     def add_steps(self, amount: Number) -> Steps[Number]:
         """As add(), in steps."""
-        # The znode of a whole number with half a one in it would be no counter for anybody else.
-        check_type("amount", amount, int, *([float] if self._type is float else []))
-        amount = self._type(amount)
-        before = None if self._is_contended else self._write(amount)
+        if type(amount) is not self._type:
+            # The znode of a whole number with half a one in it would be no counter for anybody else.
+            check_type("amount", amount, int, *([float] if self._type is float else []))
+            amount = self._type(amount)
+        is_awaited, self._is_awaited = self._is_awaited, False
+        before = None if is_awaited else self._have_added(amount)
+        if before is None and not (is_awaited or self._is_contended):
+            before = self._write(amount)
         while before is None:
             place = Place(self.client, self._line, _KIND, (_KIND,), _TO_MAKE + repr(amount).encode())
             try:
@@ -112,6 +132,23 @@ class Counter(Generic[Number]):
         self.add(-amount)
         return self
 
+    def _have_added(self, amount: Number) -> Number | None:
+        """Has the nodes make one change, and gives the number before; None when they cannot."""
+        if not isinstance(amount, int) or self._is_curators or abs(amount) > _AMOUNT_MAX:
+            return None
+        added = self.client._add(self.path, amount) if isinstance(self.client, Client) else None
+        if added is None:
+            return None
+        line = None if self._added_count % _LOOK_EVERY else self.client.exists_async(self._line)
+        try:
+            after = added.get()
+        except (NoNodeError, BadArgumentsError, UnimplementedError):
+            return None
+        self._added_count += 1
+        self._last = None
+        self._is_awaited = line is not None and _has_slips(line)
+        return after - amount
+
     def _write(self, amount: Number) -> Number | None:
         """Makes one change alone, and gives the number before; None when others were faster."""
         last, self._last = self._last, None
@@ -125,8 +162,7 @@ class Counter(Generic[Number]):
             except (BadVersionError, NoNodeError):
                 continue
             self._last = _Last(before + amount, stat.version)
-            line.wait()
-            self._is_contended = line.value is not None and line.value.children_count > 0
+            self._is_contended = _has_slips(line)
             return before
         self._is_contended = True
         return None

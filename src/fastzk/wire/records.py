@@ -255,6 +255,18 @@ class SetAcl(_SetAcl):
     kinds = (jute.STRING, jute.ACLS, jute.INT)
 
 
+class _Add(NamedTuple):
+    path: str
+    amount: int
+
+
+class Add(_Add):
+    """Add to the whole number that a znode holds as text; the reply is the sum.  ZooKeeper has no such request."""
+
+    op = OpCode.ADD
+    kinds = (jute.STRING, jute.LONG)
+
+
 class _Empty(NamedTuple):
     pass
 
@@ -444,7 +456,7 @@ class MultiRead(_Multi):
 _REQUEST_CLASSES: tuple[Any, ...] = (
     Create, Create2, CreateContainer, CreateTtl, Delete, Check, Exists, GetData, GetChildren, GetChildren2, SetData,
     GetAcl, SetAcl, Sync, GetEphemerals, GetAllChildrenNumber, Ping, CloseSession, WhoAmI, Auth, SetWatches,
-    SetWatches2, AddWatch, RemoveWatches, CheckWatches, Reconfig, Multi, MultiRead,
+    SetWatches2, AddWatch, RemoveWatches, CheckWatches, Reconfig, Multi, MultiRead, Add,
 )  # fmt: skip
 REQUESTS: dict[int, Any] = {int(cls.op): cls for cls in _REQUEST_CLASSES}
 _MULTI_OPS = frozenset(
@@ -485,6 +497,7 @@ _REPLIES: dict[int, tuple[Kind, ...]] = {
     OpCode.GET_EPHEMERALS: (jute.STRINGS,),
     OpCode.GET_ALL_CHILDREN_NUMBER: (jute.INT,),
     OpCode.WHO_AM_I: (jute.IDS,),
+    OpCode.ADD: (jute.LONG,),
     OpCode.CLOSE_SESSION: (),
 }
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from support.checkers import ensure
 from support.world import frames
 from support.world.frames import (
+    ADD,
     ADD_WATCH,
     CHECK,
     CLOSE,
@@ -313,7 +314,12 @@ class Client:
 
     def _ask_write(self, path: bytes, chance: float) -> None:
         random = self._random
-        if chance < 0.25:
+        if self.world.draw.adds and random.random() < self.world.draw.adds:
+            if chance < 0.2:
+                self.ask(SET_DATA, path, frames.set_data(path, b"0", -1))
+            else:
+                self.ask(ADD, path, frames.add(path, random.randrange(-20, 100)))
+        elif chance < 0.25:
             version = -1 if random.random() < 0.7 else random.randrange(4)
             self.ask(SET_DATA, path, frames.set_data(path, self._data(), version))
         elif chance < 0.53:
@@ -455,6 +461,9 @@ class Client:
             ensure(zxid >= asked.floor_zxid, "C7", f"{what}, asked when {asked.floor_zxid:#x} was told")
             ensure((err, body) == (0, frames.packed(asked.path)), "C3", f"{what}: {err}, {body!r}")
             self._judge.counts["syncs"] += 1
+            return
+        if asked.op == ADD and err == -6:
+            self._judge.add_refused(self.session_id, asked.xid, zxid)
             return
         ensure(zxid > asked.floor_zxid, "C4", f"{what}, asked when {asked.floor_zxid:#x} was told done")
         self._judge.write_answered(self.session_id, asked.xid, zxid, err, body)

@@ -166,6 +166,7 @@ class Draw:
     long_snapshots: float = 0.0  # seconds that each takes, as a large tree's does
     big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
+    adds: float = 0.0  # the share of clients' writes that count; none unless it is set
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
     outage_us: int = 500_000

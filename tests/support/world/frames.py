@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 CREATE, DELETE, EXISTS, GET_DATA, SET_DATA, GET_ACL, SET_ACL, GET_CHILDREN, SYNC, PING = 1, 2, 3, 4, 5, 6, 7, 8, 9, 11
 GET_CHILDREN2, CHECK, MULTI, CREATE2, RECONFIG, AUTH, SET_WATCHES2, ADD_WATCH, CLOSE = 12, 13, 14, 15, 16, 100, 105, 106, -11
+ADD = 200
 READS = (EXISTS, GET_DATA, GET_CHILDREN, GET_CHILDREN2)
 PING_XID, EVENT_XID, SET_WATCHES_XID, AUTH_XID = -2, -1, -8, -4
 EPHEMERAL, SEQUENTIAL = 1, 2
@@ -55,6 +56,11 @@ def reply(frame: bytes) -> Reply:
     """Any frame behind the ConnectResponse."""
     xid, zxid, err = _REPLY.unpack_from(frame)
     return Reply(xid, zxid, err, frame[16:])
+
+
+def add(path: bytes, amount: int) -> bytes:
+    """The body of an add."""
+    return packed(path) + struct.pack(">q", amount)
 
 
 def create(path: bytes, data: bytes, flags: int) -> bytes:

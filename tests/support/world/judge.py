@@ -19,9 +19,9 @@ from fastzk._core.apply.blocks import Entry, entries
 from fastzk._core.apply.machine import Machine
 from fastzk.raft.messages import Payload
 from support.checkers import ensure
-from support.model import WHOLE, Model, Outcome, WriteError
+from support.model import RULES_WITH_ADD, WHOLE, Model, Outcome, WriteError
 from support.model_room import SYSTEM_ERROR, EntryLike
-from support.world.frames import EXISTS, GET_CHILDREN2, GET_DATA, SET_ACL, SYNC, packed
+from support.world.frames import ADD, EXISTS, GET_CHILDREN2, GET_DATA, SET_ACL, SYNC, packed
 
 RECONFIGURED = -17  # the leader's verdict, in the place of the request
 CREATE_SESSION, CLOSE_SESSION, DELETE_CONTAINER = -10, -11, 20
@@ -87,6 +87,8 @@ class Judge:
         # The highest zxid of what a client was answered (C4, C7).
         self.told_zxid = 0
         self.last_time_ms = 0
+        # The last one at which the rules know no add.
+        self._addless_zxid = 0
         self.counts = {
             "blocks": 0,
             "writes": 0,
@@ -152,6 +154,11 @@ class Judge:
             with suppress(WriteError):
                 asked = model.joined(entry)
         outcome = model.apply(entry, zxid, time_ms)
+        if model.rules < RULES_WITH_ADD:
+            ensure(entry.op != ADD, "C2", f"an add is in the log at {zxid:#x}, where an earlier version may be a member")
+            self._addless_zxid = zxid
+        elif entry.op == ADD and outcome.err == 0:
+            self.counts["additions"] = self.counts.get("additions", 0) + 1
         if outcome.err in (None, -112, -118):
             asked = entry  # not done, or not again: its parts are not there
         if entry.op == CREATE_SESSION and outcome.err == 0:
@@ -233,6 +240,11 @@ class Judge:
         found = self.results.get(zxid)
         ensure(found == heard, "C3", f"at {zxid:#x} a client was told {heard}, the log says {found}")
         self.told_zxid = max(self.told_zxid, zxid)
+
+    def add_refused(self, session_id: int, xid: int, zxid: int) -> None:
+        """A client hears that nodes do not add yet: then it must not come into the log (C2)."""
+        ensure(zxid <= self._addless_zxid, "C3", f"an add is refused at {zxid:#x}, where the rules know it")
+        del self._asked[session_id, xid]
 
     def read_answered(self, op: int, path: bytes, zxid: int, err: int, body: bytes) -> None:
         """A client hears the answer to a read, its names in order (C5)."""

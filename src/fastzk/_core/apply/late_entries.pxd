@@ -10,7 +10,7 @@ change is what it showed in between, without the steps.
 Both are bounded, and kept since the rules are 1 (layout.h).  Who is older than what is remembered is refused, or found younger
 than it is: neither does harm."""
 
-from fastzk._core.memory.arena cimport Arena, arena_own, arena_t
+from fastzk._core.memory.arena cimport Arena, arena_own, arena_see, arena_t, peek32, peek64
 from fastzk._core.memory.layout cimport RULES_KNOWN
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 
@@ -45,6 +45,12 @@ cdef inline uint32_t past_rules(arena_t *a) noexcept nogil:
     if not a.is_writer:
         return RULES_KNOWN
     return <uint32_t>(<const past_t *>arena_own(a, a.header.past)).rules if a.header.past else 0
+
+
+cdef inline bint rules_hold(arena_t *a, uint32_t rules) noexcept nogil:
+    """Whether these do, or later ones.  For readers, too: once they do they always will."""
+    cdef const past_t *past = <const past_t *>arena_see(a, peek32(&a.header.past), sizeof(past_t))
+    return past is not NULL and peek64(&past.rules) >= rules
 
 
 # Makes room for it in an arena that has none yet: within a write (False: the arena is too small), or between two, by its writer.

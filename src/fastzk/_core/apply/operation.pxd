@@ -18,6 +18,7 @@ from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 cdef enum:
     ENTRY_IGNORED = 1           # a repeat, or behind a hole, or it had nothing to do: nothing was changed and nobody is told
     MADE_SIZE_MAX = 4096        # PATH_SIZE_MAX: the longest path that a create can make
+    RULES_WITH_ADD = 5
 
 
 ctypedef struct moment_t:       # when an entry is applied
@@ -35,6 +36,7 @@ ctypedef struct operation_t:
     int32_t version             # expected; of the ACL for setACL
     int32_t flags               # of a create
     int64_t ttl                 # of a create; -1 when none was given
+    int64_t number              # of an add: its amount, and once it is judged the sum
     int acl_err                 # what acl_take said of the vector, which is in scratch.acl
     ref_t ref                   # found by judge: the znode; of a create its parent
     uint64_t hash               # path_hash() of what it was found by; not of a delete
@@ -47,7 +49,7 @@ ctypedef struct scratch_t:
     uint64_t soft_breaches      # writes that went beyond a quota that only warns
     uint32_t made_hash          # index_hash() of `made`
     uint32_t made_size
-    char made[MADE_SIZE_MAX]    # the path that a create makes
+    char made[MADE_SIZE_MAX]    # the path that a create makes, or the text of a sum
 
 
 cdef inline void data_take(jute_t *r, operation_t *o, const scratch_t *scratch) noexcept nogil:
@@ -67,7 +69,7 @@ cdef inline void write_end(arena_t *a, ref_t session, const entry_t *entry, cons
     arena_write_end(a, now.zxid, now.index, now.time_ms)
 
 
-# The stages of one operation: of creates, delete 2, setData 5, setACL 7, check 13.  o.op is set by the caller.
+# The stages of one operation: of creates, delete 2, setData 5, setACL 7, check 13, add 200.  o.op is set by the caller.
 cdef void operation_take(jute_t *r, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil
 cdef int operation_judge(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil
 # Errors: SystemError when the arena is full.  `reply` may be NULL: nobody waits for it.

@@ -4,6 +4,7 @@
     setData  5               string path, buffer data, int version              -> Stat
     setACL   7               string path, vector acl, int aversion              -> Stat
     check    13              string path, int version                           -> nothing
+    add      200             string path, long amount                           -> long sum
 
 Errors, in ZooKeeper's order (PrepRequestProcessor); the creates have theirs in creates.pyx:
 
@@ -11,7 +12,9 @@ Errors, in ZooKeeper's order (PrepRequestProcessor); the creates have theirs in 
              NoNode (parent), NoAuth (DELETE on the parent), NoNode, BadVersion, NotEmpty
     setData  BadArguments (path, null too), NoNode, NoAuth (WRITE), QuotaExceeded, BadVersion
     setACL   BadArguments (path, null too), InvalidACL, NoNode, NoAuth (ADMIN), BadVersion
-    check    BadArguments (path), NoNode, NoAuth (READ), BadVersion"""
+    check    BadArguments (path), NoNode, NoAuth (READ), BadVersion
+    add      BadArguments (path), NoNode, NoAuth (READ), BadArguments (data, amount or sum is no number of decimals.pxd),
+             NoAuth (WRITE), QuotaExceeded.  To watches, quotas and the Stat it is a setData of the sum"""
 
 from fastzk._core.tree.acl cimport acl_permits, acl_take
 from fastzk._core.tree.acl_table cimport acl_intern, acl_see
@@ -25,6 +28,7 @@ from fastzk._core.codes cimport (
     ERR_NO_NODE,
     ERR_OK,
     ERR_SYSTEM,
+    OPCODE_ADD,
     OPCODE_DELETE,
     OPCODE_SET_ACL,
     OPCODE_SET_DATA,
@@ -34,9 +38,10 @@ from fastzk._core.codes cimport (
     PERM_WRITE,
 )
 from fastzk._core.apply.creates cimport create_is, create_judge, create_perform, create_take
+from fastzk._core.apply.decimals cimport decimal_fits, decimal_read, decimal_write
 from fastzk._core.apply.worker_messages cimport outbox_answer, outbox_of, outbox_result
-from fastzk._core.jute cimport jute_bytes, jute_int, jute_over
-from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_clear, znode_t
+from fastzk._core.jute cimport jute_bytes, jute_int, jute_long, jute_over
+from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_be64, buffer_clear, znode_t
 from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent_size
 from fastzk._core.tree.quota cimport quota_judge, quota_may_change
 from fastzk._core.apply.late_entries cimport past_rules
@@ -79,6 +84,9 @@ cdef void operation_take(jute_t *r, operation_t *o, scratch_t *scratch, const ca
         create_take(r, o, scratch, who)
         return
     o.path = jute_bytes(r, &o.path_size)
+    if o.op == OPCODE_ADD:
+        o.number = jute_long(r)
+        return
     if o.op == OPCODE_SET_DATA:
         data_take(r, o, scratch)
     elif o.op == OPCODE_SET_ACL:
@@ -95,6 +103,8 @@ cdef int operation_judge(arena_t *a, operation_t *o, scratch_t *scratch, const c
         return judge_set_data(a, o, scratch, who)
     if o.op == OPCODE_SET_ACL:
         return judge_set_acl(a, o, scratch, who)
+    if o.op == OPCODE_ADD:
+        return judge_add(a, o, scratch, who)
     return judge_check(a, o, who)
 
 
@@ -112,6 +122,10 @@ cdef int perform(arena_t *a, outbox_t *out, operation_t *o, scratch_t *scratch, 
         return create_perform(a, out, o, scratch, now, session_id, reply)
     if o.op == OPCODE_SET_DATA:
         return change_data(a, out, now, o.ref, o.hash, o.data, o.data_size, reply)
+    if o.op == OPCODE_ADD:
+        if reply is not NULL:
+            buffer_be64(reply, <uint64_t>o.number)
+        return change_data(a, out, now, o.ref, o.hash, o.data, o.data_size, NULL)
     if o.op == OPCODE_DELETE:
         arena_use_reserve(a)                        # a full arena must be let go of
         change_delete(a, out, now, o.ref)
@@ -170,6 +184,24 @@ cdef int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const ca
         if err:
             return err
     return ERR_BAD_VERSION if o.version != -1 and o.version != znode.version else ERR_OK
+
+
+cdef int judge_add(arena_t *a, operation_t *o, scratch_t *scratch, const caller_t *who) noexcept nogil:
+    """Makes the setData of it that it comes to."""
+    cdef const znode_t *znode
+    cdef int64_t before = 0
+    cdef int err = find_permitted(a, o, PERM_READ, who)
+    if err:
+        return err
+    znode = <const znode_t *>arena_own(a, o.ref)
+    if (znode.data == 0 or not decimal_read(<const char *>arena_own(a, znode.data), znode.data_size, &before)
+            or not decimal_fits(o.number) or not decimal_fits(before + o.number)):
+        return ERR_BAD_ARGUMENTS
+    o.number += before
+    o.data_size = decimal_write(o.number, scratch.made + MADE_SIZE_MAX)
+    o.data = scratch.made + MADE_SIZE_MAX - o.data_size
+    o.version = -1
+    return judge_set_data(a, o, scratch, who)
 
 
 cdef int judge_set_acl(arena_t *a, operation_t *o, const scratch_t *scratch, const caller_t *who) noexcept nogil:

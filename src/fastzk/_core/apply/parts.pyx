@@ -13,14 +13,13 @@ Rule: parts count, while they are there, where it is judged whether there is roo
 of the write is kept, and it fails with SystemError."""
 
 from fastzk._core.apply.creates cimport create_is
-from fastzk._core.apply.late_entries cimport past_rules, past_t
+from fastzk._core.apply.late_entries cimport past_rules, rules_hold
 from fastzk._core.apply.operation cimport write_end
 from fastzk._core.apply.worker_messages cimport answer_open, item_close, item_t, outbox_of
 from fastzk._core.codes cimport ERR_MARSHALLING, ERR_OK, ERR_SYSTEM, OPCODE_SET_DATA, OPERATION_WRITE, operation_kind
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
 from fastzk._core.memory.allocator cimport arena_alloc, arena_free
-from fastzk._core.memory.arena cimport (
-    arena_change, arena_change_header, arena_own, arena_see, arena_write_begin, arena_write_end, peek32, peek64)
+from fastzk._core.memory.arena cimport arena_change, arena_change_header, arena_own, arena_write_begin, arena_write_end
 from fastzk._core.memory.capacity cimport room_is_left_for_parts
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, ITEM_RESULT, buffer_append, buffer_room, gathered_t, large_t, padded8, piece_t, span_t)
@@ -35,8 +34,7 @@ cdef enum:
 
 
 cdef bint parts_are_known(arena_t *a) noexcept nogil:
-    cdef const past_t *past = <const past_t *>arena_see(a, peek32(&a.header.past), sizeof(past_t))
-    return past is not NULL and peek64(&past.rules) >= RULES_WITH_PARTS
+    return rules_hold(a, RULES_WITH_PARTS)
 
 
 cdef ref_t find(arena_t *a, uint64_t session_id, ref_t *before) noexcept nogil:

@@ -1,7 +1,7 @@
 """The operations of clients that change the tree.
 
     create   1, 15, 19, 21   creates.pyx
-    delete 2, setData 5, setACL 7    operation.pyx
+    delete 2, setData 5, setACL 7, add 200    operation.pyx
     multi    14              multi.pyx
     sync     9               string path                                        -> path
     reconfigured -17         int err: what the leader made of a reconfig                -> the data of /zookeeper/config, Stat
@@ -22,6 +22,7 @@ from fastzk._core.codes cimport (
     ERR_OK,
     ERR_SYSTEM,
     ERR_UNIMPLEMENTED,
+    OPCODE_ADD,
     OPCODE_DELETE,
     OPCODE_IDENTIFY,
     OPCODE_MULTI,
@@ -41,8 +42,9 @@ from fastzk._core.memory.layout cimport (
     buffer_clear,
     znode_t,
 )
+from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.apply.multi cimport multi_apply
-from fastzk._core.apply.operation cimport operation_apply, write_answer, write_end, write_fail
+from fastzk._core.apply.operation cimport RULES_WITH_ADD, operation_apply, write_answer, write_end, write_fail
 from fastzk._core.tree.session_table cimport identities_are_valid, session_caller, session_identify
 from fastzk._core.tree.namespace cimport tree_data, tree_find, tree_stat
 from libc.stdint cimport int32_t, uint32_t
@@ -54,6 +56,8 @@ cdef int write_apply(arena_t *a, outbox_t *out, scratch_t *scratch, ref_t sessio
         return operation_apply(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_MULTI:
         return multi_apply(a, out, scratch, session, entry, now)
+    if entry.op == OPCODE_ADD and past_rules(a) >= RULES_WITH_ADD:
+        return operation_apply(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_SYNC:
         return sync(a, out, scratch, session, entry, now)
     if entry.op == OPCODE_IDENTIFY:

@@ -43,6 +43,7 @@ OPERATIONS = {
     OpCode.EXISTS: "EXIS",
     OpCode.GET_DATA: "GETD",
     OpCode.SET_DATA: "SETD",
+    OpCode.ADD: "SETD",
     OpCode.GET_ACL: "GETA",
     OpCode.SET_ACL: "SETA",
     OpCode.GET_CHILDREN: "GETC",

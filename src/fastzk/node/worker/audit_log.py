@@ -44,6 +44,7 @@ _OPERATIONS = {
     OpCode.CREATE_TTL: "create",
     OpCode.DELETE: "delete",
     OpCode.SET_DATA: "setData",
+    OpCode.ADD: "setData",
     OpCode.SET_ACL: "setAcl",
     OpCode.MULTI: "multiOperation",
     OpCode.RECONFIG: "reconfig",

@@ -8,6 +8,7 @@ from fastzk._core.codes cimport PASSWORD_SIZE, XID_EVENT, XID_MOVE
 from fastzk._core.memory.layout cimport (
     FZ_ASSERT, buffer_append, buffer_be32, buffer_be64, buffer_begin, buffer_clear, buffer_consume, buffer_free,
     buffer_live, buffer_room)
+from fastzk.node.worker.handshake cimport PROTOCOL_ADDS
 from libc.string cimport memcpy, memset
 
 cdef enum:
@@ -89,7 +90,7 @@ cdef void connection_greet(connection_t *c, const char *password) noexcept nogil
         memset(zeros, 0, PASSWORD_SIZE)
         password = &zeros[0]
     buffer_be32(&c.output, 36 + c.has_read_only + (4 if c.frame_told else 0))
-    buffer_be32(&c.output, c.is_remembered and not is_refused)
+    buffer_be32(&c.output, 0 if is_refused else c.is_remembered | (PROTOCOL_ADDS if c.asks_for_add else 0))
     buffer_be32(&c.output, 0 if is_refused else c.timeout_ms)
     buffer_be64(&c.output, 0 if is_refused else c.session_id)
     buffer_be32(&c.output, PASSWORD_SIZE)

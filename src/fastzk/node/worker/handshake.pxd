@@ -22,6 +22,7 @@ cdef enum:
     PROTOCOL_FOLLOWS = 2        # it goes where it is sent (placement.pxd)
     PROTOCOL_SENT = 4           # it was sent here: it stays
     PROTOCOL_ASKS = 8           # it wants to know how large a request may be
+    PROTOCOL_ADDS = 16          # it wants to know whether OPCODE_ADD may be sent; the same bit of the answer says so
 
 
 ctypedef struct handshake_t:

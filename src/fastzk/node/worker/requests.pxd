@@ -37,7 +37,7 @@ cdef class Requests(WatchRequests):
                         size_t size) noexcept nogil
     cdef bint sync(self, connection_t *c, int32_t slot, int32_t xid, const char *body, size_t size) noexcept nogil
     cdef bint read(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, const char *body, size_t size) noexcept nogil
-    cdef bint refuse(self, connection_t *c, int32_t slot, int32_t op, int32_t xid) noexcept nogil
+    cdef bint refuse(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, int32_t err) noexcept nogil
     cdef inline void read_in_place(self, connection_t *c, int32_t slot, int32_t xid, const read_t *read) noexcept nogil
     cdef void wait_for_list(self, connection_t *c, int32_t slot) noexcept nogil
     cdef bint list_of(self, connection_t *c, int32_t slot) noexcept nogil

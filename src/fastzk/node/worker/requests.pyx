@@ -20,8 +20,8 @@ Rules:
 
 from fastzk._core.memory.prefetch cimport ahead_look, ahead_pays
 from fastzk._core.codes cimport (
-    ERR_BAD_ARGUMENTS, ERR_EPHEMERAL_ON_LOCAL_SESSION, ERR_MARSHALLING, ERR_NOT_READ_ONLY, ERR_NO_NODE,
-    ERR_SYSTEM, ERR_THROTTLED_OP, ERR_UNIMPLEMENTED, OPCODE_ADD_WATCH, OPCODE_AUTH, OPCODE_CHECK_WATCHES, OPCODE_CLOSE_SESSION,
+    ERR_BAD_ARGUMENTS, ERR_EPHEMERAL_ON_LOCAL_SESSION, ERR_MARSHALLING, ERR_NOT_READ_ONLY, ERR_NO_NODE, ERR_SYSTEM,
+    ERR_THROTTLED_OP, ERR_UNIMPLEMENTED, OPCODE_ADD, OPCODE_ADD_WATCH, OPCODE_AUTH, OPCODE_CHECK_WATCHES, OPCODE_CLOSE_SESSION,
     OPCODE_EXISTS, OPCODE_GET_CHILDREN, OPCODE_GET_CHILDREN2, OPCODE_GET_DATA, OPCODE_PART, OPCODE_PING, OPCODE_REMOVE_WATCHES,
     OPCODE_SASL, OPCODE_SET_WATCHES, OPCODE_SET_WATCHES2, OPCODE_SYNC, OPCODE_WHOLE, OPERATION_READ, OPERATION_WRITE,
     XID_PING, operation_kind)
@@ -36,6 +36,8 @@ from fastzk._core.jute cimport jute_bytes, jute_over, jute_t
 from fastzk._core.apply.early_refusal cimport is_refused_early
 from fastzk._core.tree.acl cimport caller_t
 from fastzk._core.apply.local_sessions cimport makes_ephemeral
+from fastzk._core.apply.late_entries cimport rules_hold
+from fastzk._core.apply.operation cimport RULES_WITH_ADD
 from fastzk._core.apply.parts cimport WHOLE_HEAD, parts_are_known
 from fastzk._core.tree.reads cimport READ_LONG, READ_LOST, read_answer, read_decode, read_expect
 from fastzk._core.tree.set_watches cimport WATCH_CHILD, WATCH_DATA
@@ -219,7 +221,7 @@ cdef class Requests(WatchRequests):
         size -= REQUEST_HEAD
         kind = operation_kind(op)
         if size > USUAL_MAX and (kind != OPERATION_WRITE or not parts_are_known(&self.arena.arena)):
-            return self.refuse(c, slot, op, xid)
+            return self.refuse(c, slot, op, xid, ERR_BAD_ARGUMENTS)
         if buffer_live(&self.demanded) and op != OPCODE_AUTH and op != OPCODE_SASL and self.is_stranger(c):
             if not connection_is_level(c):
                 return False                        # its credentials are on their way through the log
@@ -237,6 +239,8 @@ cdef class Requests(WatchRequests):
             if op == OPCODE_SYNC:
                 if not self.sync(c, slot, xid, body, size):
                     return False
+            elif op == OPCODE_ADD and not rules_hold(&self.arena.arena, RULES_WITH_ADD):
+                return self.refuse(c, slot, op, xid, ERR_UNIMPLEMENTED)     # an earlier version would not take the entry
             elif not (self.write_local(c, slot, op, xid, body, size) if c.is_local else self.write(c, slot, op, xid, body, size)):
                 return False
         elif op == OPCODE_PING:
@@ -264,11 +268,11 @@ cdef class Requests(WatchRequests):
         c.received += 1
         self.received += 1
 
-    cdef bint refuse(self, connection_t *c, int32_t slot, int32_t op, int32_t xid) noexcept nogil:
-        """Answers a request that is too large; False: it must wait."""
+    cdef bint refuse(self, connection_t *c, int32_t slot, int32_t op, int32_t xid, int32_t err) noexcept nogil:
+        """Answers a request that is not passed on; False: it must wait."""
         if not connection_is_level(c):
             return False
-        self.answer_now(c, slot, xid, ERR_BAD_ARGUMENTS)
+        self.answer_now(c, slot, xid, err)
         self.note(c, op, xid)
         return True
 

@@ -23,8 +23,8 @@ from collections.abc import Iterable
 from fastzk._core.codes cimport ERR_SESSION_MOVED, OPCODE_ATTACH_SESSION, OPCODE_CREATE_SESSION, PASSWORD_SIZE
 from fastzk.node.worker.connection cimport connection_greet, connection_is_done, connection_send_on
 from fastzk.node.worker.handshake cimport (
-    FOUND, FOUND_NOT, FOUND_WRONG, PROTOCOL_ASKS, PROTOCOL_FOLLOWS, PROTOCOL_REMEMBERS, PROTOCOL_SENT, handshake_decode,
-    handshake_t, is_http, is_word, session_check)
+    FOUND, FOUND_NOT, FOUND_WRONG, PROTOCOL_ADDS, PROTOCOL_ASKS, PROTOCOL_FOLLOWS, PROTOCOL_REMEMBERS, PROTOCOL_SENT,
+    handshake_decode, handshake_t, is_http, is_word, session_check)
 from fastzk._core.tree.identities cimport IDENTITY_REFUSED, identities_add, identities_add_all
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
 from fastzk._core.memory.layout cimport (
@@ -178,6 +178,7 @@ cdef class SessionOpen(Slots):
             return True
         is_local = said.session_id == 0 and (self.has_local_sessions or c.is_read_only)
         c.is_remembered = c.wire == WIRE_NATIVE and said.protocol_version & PROTOCOL_REMEMBERS and not is_local
+        c.asks_for_add = c.wire == WIRE_NATIVE and said.protocol_version & PROTOCOL_ADDS != 0
         c.follows = c.is_remembered and said.protocol_version & PROTOCOL_FOLLOWS != 0
         random_needed = (0 if said.session_id else PASSWORD_SIZE) + (0 if is_local else NONCE_SIZE)
         if (buffer_live(&self.entropy) < random_needed
