@@ -5,6 +5,7 @@ Rules: of each scenario the run that was begun last is kept, and no more.  Figur
 
 import lzma
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from figures import Figure, line_of, parsed
@@ -49,11 +50,19 @@ def merged(kept: Sequence[Figure], taken: Sequence[Figure]) -> list[Figure]:
 
 
 def _last_runs(figures: Sequence[Figure]) -> Runs:
-    """By scenario, with the runner's lines of it; `machine` and `others` have their last line."""
+    """By scenario, with the runner's lines of it; `machine` and `others` have their last line.
+
+    A scenario's lines are given the kernel that it ran on: the machine may be described anew while they are kept."""
     runs: Runs = {}
-    for figure in figures:
-        is_runners = figure.scenario == "run"
-        name = figure.system if is_runners else figure.scenario
+    machine = next((each for each in figures if (each.scenario, each.system) == ("run", "machine")), None)
+    for line in figures:
+        is_runners = line.scenario == "run"
+        name = line.system if is_runners else line.scenario
+        figure = line
+        if is_runners and name == "machine":
+            machine = line
+        elif is_runners and name != "others" and machine is not None:
+            figure = replace(line, conditions={"kernel": machine.conditions["kernel"], **line.conditions})
         if is_runners and (figure.measure == "begun" or name in ("machine", "others")):
             runs[name] = []
         runs.setdefault(name, []).append(figure)

@@ -92,6 +92,15 @@ def disturbance_of(results: Results, scenario: str) -> str:
     return f"{scenario} up to {max(turns):.0f} % in {disturbed} of {len(turns)} turns" if disturbed else ""
 
 
+def commits_of(results: Results) -> dict[str, list[str]]:
+    """Which scenarios ran at which commit; with their kernel, where that is not the one of the machine's description."""
+    described = results.machine.conditions["kernel"] if results.machine else ""
+    found: dict[str, list[str]] = {}
+    for name, run in sorted(results.runs.items()):
+        found.setdefault(run.commit + ("" if run.kernel in ("", described) else f", on Linux {run.kernel}"), []).append(name)
+    return found
+
+
 def content(results: Results) -> dict[str, Any]:
     """What both templates show."""
     rows = [judge(goal, results) for goal in GOALS]
@@ -117,7 +126,7 @@ def content(results: Results) -> dict[str, Any]:
         "pictures": pictures,
         "missing": missing,
         "runs": runs,
-        "commits": {run.commit: sorted(name for name in runs if runs[name].commit == run.commit) for run in runs.values()},
+        "commits": commits_of(results),
         "small": sorted(name for name, run in runs.items() if run.scale != 1.0),
         "broken": sorted(name for name, run in runs.items() if not run.is_whole),
         "disturbed": [told for name in sorted(runs) if (told := disturbance_of(results, name))],

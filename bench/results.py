@@ -60,6 +60,7 @@ class Run:
     state: str  # begun, took_s, failed_after_s
     seconds: float = 0.0
     stolen_percent: float = 0.0  # of the processors' time (processor_time.py)
+    kernel: str = ""
 
     @property
     def is_whole(self) -> bool:
@@ -99,8 +100,8 @@ class Results:
         if figure.measure == "begun":
             self._series = {key: series for key, series in self._series.items() if series.scenario != name}
         seconds = 0.0 if figure.measure == "begun" else figure.value
-        stolen = float(about.get("stolen_percent", 0.0))
-        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds, stolen)
+        stolen, kernel = float(about.get("stolen_percent", 0.0)), str(about.get("kernel", ""))
+        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds, stolen, kernel)
 
     def is_done(self, scenario: str, commit: str, scale: float) -> bool:
         """True when its last run was whole, of the same sources, at the same scale."""

@@ -189,11 +189,11 @@ def test_a_line_that_is_no_figure_is_told(book: Path, tmp_path: Path, capsys: py
     assert not (tmp_path / "x.html").exists()
 
 
-def run_of(path: Path, begun_s: float, commit: str, *scenarios: str, cpu: str = "Made | Up 3000") -> Path:
+def run_of(path: Path, begun_s: float, commit: str, *scenarios: str, **machine: str) -> Path:
     """A book of one run, whose only figure is when it was begun."""
     about: dict[str, Condition] = {"commit": commit, "scale": 1.0}
     with Book(path) as book:
-        book.note(Figure("run", "machine", THIS.measure, begun_s, "us", ABOUT | {"cpu": cpu}))
+        book.note(Figure("run", "machine", THIS.measure, begun_s, "us", ABOUT | machine))
         for scenario in scenarios:
             book.note(Figure("run", scenario, "begun", begun_s, "s", about))
             book.note(Figure(scenario, "fastzk", "per_second", begun_s, "1/s", {"op": "other"}))
@@ -220,6 +220,14 @@ def test_a_run_of_some_scenarios_leaves_the_others_on_the_page(tmp_path: Path) -
     assert made(tmp_path / "first.jsonl", tmp_path).markdown == page, "a book that was left in a clone is older than what is kept"
     (tmp_path / "none.jsonl").touch()
     assert made(tmp_path / "none.jsonl", tmp_path).markdown == page
+
+
+def test_figures_keep_the_kernel_that_they_were_taken_on(tmp_path: Path) -> None:
+    made(run_of(tmp_path / "first.jsonl", 100.0, "c0ffee", "idle", kernel="6.1"), tmp_path)
+    later = run_of(run_of(tmp_path / "later.jsonl", 200.0, "beef", "versus", kernel="6.2"), 300.0, "f00d", "growth", kernel="6.3")
+    page = made(later, tmp_path).markdown
+    for row in ("c0ffee, on Linux 6.1: idle |", "beef, on Linux 6.2: versus |", "f00d: growth |", "| kernel | Linux 6.3 |"):
+        assert row in page
 
 
 def test_figures_of_two_machines_do_not_share_a_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
