@@ -23,7 +23,7 @@ from support.zookeeper import ZooKeeper
 # The first time, Maven fetches the jars.
 pytestmark = [pytest.mark.process, pytest.mark.timeout(600)]
 
-UNKNOWN = 200  # an operation that no server has
+UNKNOWN = 199  # an operation that no server has
 
 
 @pytest.fixture(scope="module", params=["fastzk", "zookeeper"])
