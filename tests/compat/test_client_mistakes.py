@@ -171,6 +171,8 @@ def test_a_whole_number_stays_one(clients: Clients) -> None:
     assert recipes.Counter(clients[0], "/f", default=0.5).add(1) == 1.5
     counter += cast(int, numpy.int64(2))
     assert recipes.Counter(clients[0], "/n").value == 3
+    counter -= numpy.uint8(5)
+    assert counter.value == -2
 
 
 @pytest.mark.parametrize("kind", [aio.Lock, aio.Counter, aio.DataWatch])

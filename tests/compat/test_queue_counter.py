@@ -309,6 +309,33 @@ def test_a_counter_is_right_where_one_may_not_touch_what_others_have_made(native
             counters[0].client.delete(path)
 
 
+@pytest.mark.parametrize("kind", [{}, {"default": 0.0}, {"support_curator": True}], ids=str)
+def test_a_counter_that_was_made_again_loses_no_change(clients: Clients, kind: dict[str, Any]) -> None:
+    """Its znode has the version again that the old one had."""
+    counter = Counter(clients[0], "/counter", **kind)
+    counter += 5
+    clients[0].delete("/counter")
+    Counter(clients[0], "/counter", **kind).add(1000)
+    assert counter.add(1) == 1001
+
+
+def test_who_may_not_write_a_counter_has_no_change_made_by_those_who_may(
+    native_hosts: tuple[str, str], clients: Clients, run: Run
+) -> None:
+    with Client(native_hosts[0], auth_data=[("digest", "owner:secret")]) as owner:
+        owner.create("/counter", acl=[ACL(int(Perms.READ), Id("world", "anyone")), make_digest_acl("owner", "secret", all=True)])
+        clients[0].create("/counter-__line__/stranger__add__", b"+1000", sequence=True, makepath=True)
+        owner.sync("/")
+
+        def count(counter: Counter[float]) -> None:
+            for _ in range(10):
+                counter += 1
+
+        for done in [run(count, Counter(owner, "/counter", 0.0)) for _ in range(4)]:
+            done.result(WAIT_S)
+        assert Counter(owner, "/counter", 0.0).value == 40
+
+
 def test_a_counter_has_a_type_and_a_default(clients: Clients) -> None:
     counter = Counter(clients[0], "/deep/counter", default=1.5)
     assert counter.value == 1.5

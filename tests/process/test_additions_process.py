@@ -55,6 +55,23 @@ def test_a_change_is_one_write_however_many_are_at_it(client: Client) -> None:
     assert client.get_children("/") == ["n"]
 
 
+def test_who_begin_a_counter_together_leave_nothing_beside_it(client: Client) -> None:
+    with ThreadPoolExecutor(8) as pool:
+        for path in "abcde":
+            assert sorted(pool.map(lambda counter: counter.add(1), [Counter(client, f"/{path}") for _ in range(8)])) == [
+                *range(1, 9)
+            ]
+    assert sorted(client.get_children("/")) == [*"abcden"]
+
+
+def test_nodes_are_not_asked_again_for_a_number_that_is_too_long_for_them(client: Client) -> None:
+    counter = Counter(client, "/n")
+    counter += 10**18
+    before = client.last_zxid
+    assert [counter.add(1) for _ in range(20)][-1] == 10**18 + 20
+    assert client.last_zxid - before < 30
+
+
 def test_what_nodes_do_not_add_is_added_all_the_same(client: Client) -> None:
     counter = Counter(client, "/n", default=5)
     for data, amount, total in ((b"", 1, 6), (b" 7\n", 1, 8), (b"1", 10**30, 10**30 + 1), (b"9" * 18, 1, 10**18), (b"3", -4, -1)):

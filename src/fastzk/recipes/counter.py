@@ -12,20 +12,22 @@ Nodes add whole numbers themselves, in one write.  What they cannot (a float, Cu
 the servers are others or an upgrade is open, is done by the client:
 
 Rule: the znode's version decides: a change is written only over the value that it was made from.
-Rule: after a change of its own a counter knows value and version, so the next one costs one write and no read.
+It is read anew for each: a znode that was made again, or restored, has the old one's versions with other values.
 Rule: of those who come at the same time, one writes the sum of all changes, and what each of them has found, in one transaction.
 So many changes take the time of one.  A change whose maker has died before is not made.
+Rule: only a counter that all may write has a line: whoever may put a change there, or alter one, has it made by the others.
 Rule: who has the nodes add looks at the line now and then, and joins it if somebody is there, who else would always be too late."""
 
 import struct
 from collections.abc import Callable
 from numbers import Integral
-from typing import Any, Generic, NamedTuple, Self, TypeVar, cast
+from typing import Any, Generic, Self, TypeVar, cast
 
 from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
-from fastzk.data import ZnodeStat
+from fastzk.data import ANYONE_ID_UNSAFE, ZnodeStat
+from fastzk.defs import Perms
 from fastzk.errors import BadArgumentsError, BadVersionError, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
 from fastzk.recipes.contenders import Place, number_of, numbered
 from fastzk.recipes.waiting import News, Steps, wait_through
@@ -39,15 +41,8 @@ _SLIPS = numbered((_KIND,))
 _TO_MAKE, _MADE = b"+", b"="
 _PATIENCE_S = 0.5
 _TOGETHER_MAX = 256  # changes in one transaction
-_AMOUNT_MAX = 10**18 - 1  # that nodes add
+_NUMBER_MAX = 10**18 - 1  # that nodes add, and add to
 _LOOK_EVERY = 16  # changes that the nodes make, for one look at the line
-
-
-class _Last(NamedTuple, Generic[Number]):
-    """What a counter's own write has left."""
-
-    value: Number
-    version: int
 
 
 def _has_slips(line: AsyncResult[ZnodeStat | None]) -> bool:
@@ -74,7 +69,7 @@ class Counter(Generic[Number]):
         self.pre_value: Number | None = None
         self.post_value: Number | None = None
         self._is_curators = support_curator
-        self._last: _Last[Number] | None = None
+        self._version: int | None = None  # that its own last write has left
         # Others change it, too, right now.
         self._is_contended = False
         # False when the ACL of others' changes does not allow it.
@@ -98,15 +93,13 @@ class Counter(Generic[Number]):
 
     def add_steps(self, amount: Number) -> Steps[Number]:
         """As add(), in steps."""
-        if type(amount) is not self._type:
-            # The znode of a whole number with half a one in it would be no counter for anybody else.
-            check_type("amount", amount, int, *([float] if self._type is float else []))
-            amount = self._type(amount)
+        amount = self._checked(amount)
         is_awaited, self._is_awaited = self._is_awaited, False
-        before = None if is_awaited else self._have_added(amount)
-        if before is None and not (is_awaited or self._is_contended):
-            before = self._write(amount)
+        before = None if is_awaited else self._make_alone(amount)
         while before is None:
+            if not self._is_for_all():
+                before = self._write(amount)
+                continue
             place = Place(self.client, self._line, _KIND, (_KIND,), _TO_MAKE + repr(amount).encode())
             try:
                 ahead = place.enter(None)
@@ -129,12 +122,27 @@ class Counter(Generic[Number]):
         return self
 
     def __isub__(self, amount: Number) -> Self:
-        self.add(-amount)
+        self.add(-self._checked(amount))  # numpy's unsigned numbers have no negative
         return self
+
+    def _checked(self, amount: Number) -> Number:
+        if type(amount) is not self._type:
+            # The znode of a whole number with half a one in it would be no counter for anybody else.
+            check_type("amount", amount, int, *([float] if self._type is float else []))
+        return self._type(amount)
+
+    def _make_alone(self, amount: Number) -> Number | None:
+        """Makes one change without the line, and gives the number before; None when others were faster."""
+        before = self._have_added(amount)
+        if before is None and not self._is_contended:
+            before = self._write(amount)
+            if before is None:
+                before = self._have_added(amount)  # those others may have given the znode its first number
+        return before
 
     def _have_added(self, amount: Number) -> Number | None:
         """Has the nodes make one change, and gives the number before; None when they cannot."""
-        if not isinstance(amount, int) or self._is_curators or abs(amount) > _AMOUNT_MAX:
+        if not isinstance(amount, int) or self._is_curators or max(abs(amount), abs(self.post_value or 0)) > _NUMBER_MAX:
             return None
         added = self.client._add(self.path, amount) if isinstance(self.client, Client) else None
         if added is None:
@@ -145,27 +153,30 @@ class Counter(Generic[Number]):
         except (NoNodeError, BadArgumentsError, UnimplementedError):
             return None
         self._added_count += 1
-        self._last = None
         self._is_awaited = line is not None and _has_slips(line)
         return after - amount
 
     def _write(self, amount: Number) -> Number | None:
-        """Makes one change alone, and gives the number before; None when others were faster."""
-        last, self._last = self._last, None
-        for known in (last, None):
-            before, version = known or self._read()
-            written = self.client.set_async(self.path, self._encode(before + amount), version)
-            # In the same round trip: one who is always faster would keep all others waiting.
-            line = self.client.exists_async(self._line)
-            try:
-                stat = written.get()
-            except (BadVersionError, NoNodeError):
-                continue
-            self._last = _Last(before + amount, stat.version)
-            self._is_contended = _has_slips(line)
-            return before
-        self._is_contended = True
-        return None
+        """Writes one change, and gives the number before; None when others were faster."""
+        before, version = self._read()
+        written = self.client.set_async(self.path, self._encode(before + amount), version)
+        # In the same round trip: one who is always faster would keep all others waiting.
+        line = self.client.exists_async(self._line)
+        try:
+            self._version = written.get().version
+        except (BadVersionError, NoNodeError):
+            self._is_contended = True
+            return None
+        self._is_contended = _has_slips(line)
+        return before
+
+    def _is_for_all(self) -> bool:
+        """Whether everybody may write the znode."""
+        try:
+            entries, _ = self.client.get_acls(self.path)
+        except NoNodeError:
+            return False
+        return any(entry.id == ANYONE_ID_UNSAFE and entry.perms & Perms.WRITE for entry in entries)
 
     def _wait_in_line(self, place: Place, ahead: str | None) -> Steps[Number]:
         """Waits until a change is made, or makes it with all others; gives the number before."""
@@ -234,8 +245,8 @@ class Counter(Generic[Number]):
                 raise
             self._makes_others = False
             return False
-        self._is_contended = len(found) > 1 or self._last is None or self._last.version != version
-        self._last = _Last(total, stat.version)
+        self._is_contended = len(found) > 1 or self._version != version
+        self._version = stat.version
         return True
 
     def _read(self) -> tuple[Number, int]:
