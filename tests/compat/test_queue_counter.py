@@ -17,7 +17,7 @@ from fastzk import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl
 from fastzk.defs import Perms
-from fastzk.errors import ConnectionLoss, NodeExistsError
+from fastzk.errors import ConnectionLoss, InvalidPathError, NodeExistsError
 from fastzk.recipes import Counter, LockingQueue, Queue
 from fastzk.testing.ensemble import wait_for
 from support.cutting import Fate, FrameCutter
@@ -334,6 +334,14 @@ def test_who_may_not_write_a_counter_has_no_change_made_by_those_who_may(
         for done in [run(count, Counter(owner, "/counter", 0.0)) for _ in range(4)]:
             done.result(WAIT_S)
         assert Counter(owner, "/counter", 0.0).value == 40
+
+
+def test_a_counter_whose_path_leaves_no_room_for_a_line_is_refused_unchanged(clients: Clients) -> None:
+    path = clients[0].create("/" + "n" * 4090, b"1")
+    for default in (0, 0.0):
+        with pytest.raises(InvalidPathError):
+            Counter(clients[0], path, default).add(1)
+    assert clients[0].get(path)[0] == b"1"
 
 
 def test_a_counter_has_a_type_and_a_default(clients: Clients) -> None:

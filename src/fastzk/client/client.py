@@ -255,11 +255,14 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         driver.forsake()
         warnings.warn(told, ResourceWarning, source=self, stacklevel=2)
 
-    def _add(self, path: str, amount: int) -> AsyncResult[int] | None:
-        """Has the servers add to the number of a znode, for its sum; None where they cannot be asked to."""
+    @property
+    def _may_add(self) -> bool:
+        """Whether the server in use knows _add(), or the last one did."""
         session = self._session
-        if session is None or not session.flow.may_add:
-            return None
+        return session is not None and session.flow.may_add
+
+    def _add(self, path: str, amount: int) -> AsyncResult[int]:
+        """Has the servers add to the number of a znode, for its sum."""
         path = self._checked_path(path)
         return self._ask(_ADD, values.path_flag(self.chroot, path, None) + amount.to_bytes(8, "big", signed=True), path)
 

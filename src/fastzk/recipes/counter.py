@@ -144,10 +144,10 @@ class Counter(Generic[Number]):
         """Has the nodes make one change, and gives the number before; None when they cannot."""
         if not isinstance(amount, int) or self._is_curators or max(abs(amount), abs(self.post_value or 0)) > _NUMBER_MAX:
             return None
-        added = self.client._add(self.path, amount) if isinstance(self.client, Client) else None
-        if added is None:
+        if not isinstance(self.client, Client) or not self.client._may_add:
             return None
         line = None if self._added_count % _LOOK_EVERY else self.client.exists_async(self._line)
+        added = self.client._add(self.path, amount)
         try:
             after = added.get()
         except (NoNodeError, BadArgumentsError, UnimplementedError):
@@ -159,9 +159,9 @@ class Counter(Generic[Number]):
     def _write(self, amount: Number) -> Number | None:
         """Writes one change, and gives the number before; None when others were faster."""
         before, version = self._read()
-        written = self.client.set_async(self.path, self._encode(before + amount), version)
-        # In the same round trip: one who is always faster would keep all others waiting.
+        # In the same round trip: one who is always faster would keep all others waiting.  First, since its path may be too long.
         line = self.client.exists_async(self._line)
+        written = self.client.set_async(self.path, self._encode(before + amount), version)
         try:
             self._version = written.get().version
         except (BadVersionError, NoNodeError):
