@@ -20,10 +20,11 @@ from test_log_direct import Log
 
 from fastzk import Client
 from fastzk.errors import FastzkError
+from fastzk.storage.data_directory import may_hold_stamps
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.log import LogFailed, SegmentLog
 from fastzk.storage.syncing import sync_files
-from fastzk.testing.ensemble import Ensemble
+from fastzk.testing.ensemble import Ensemble, wait_for
 from support.blocks import same
 from support.chaos.volumes import THIN_OPTIONS, make_thin_image, run
 
@@ -31,6 +32,7 @@ CANNOT = 77
 POOL_MB, VOLUME_MB = 120, 100
 BIG, BIG_COUNT_MAX = 50_000, 2000
 SMALL_COUNT = 300
+FIRST_FILES_S_MAX = 30
 
 
 def prepare(pool: Path, volume: Path) -> Path:
@@ -133,9 +135,11 @@ def main(directory: Path) -> int:
     node.log_path = directory / "log"  # on a disk that keeps it
     node.start()
     ensemble.wait_all_serving()
-    filler = fill(pool)
+    # A new node writes a few files just after it has begun to serve, this one last; without room for them it would wait, not end.
+    wait_for(lambda: may_hold_stamps(RealDisk(), str(node.data_dir)), FIRST_FILES_S_MAX, "the node to have written its first files")
     first = Client(ensemble.native_hosts)
     first.start()
+    filler = fill(pool)
     acknowledged = write_until_it_fails(first)
     status = node.wait_end()
     print(f"{len(acknowledged)} writes, then the node ended with {status}")
