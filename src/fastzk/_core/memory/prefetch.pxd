@@ -16,12 +16,25 @@ ctypedef struct ahead_t:        # what is known of an entry that begins with a p
     uint32_t hash               # its index_hash()
 
 
+ctypedef struct lines_t:        # where a znode and its data lie
+    const char *znode           # NULL: there is none
+    const char *data            # NULL: it has none
+    uint32_t path_size
+    uint32_t data_size
+
+
+ctypedef struct sighted_t:      # the next frames of a buffer; count and taken are 0 at its begin
+    uint32_t count
+    uint32_t taken
+    lines_t later[AHEAD_MAX]    # for each: of a read a little further on
+
+
 cdef inline bint ahead_pays(arena_t *a) noexcept nogil:
     return peek64(&a.header.index_level) >= AHEAD_LEVEL_MIN
 
 
-# Asks for what the first requests in these bytes will look at; gives the size of those that it has seen.
-cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil
+# Before each frame of a buffer is served: asks for what it, or those behind it in these bytes, will look at.
+cdef void ahead_serve(arena_t *a, sighted_t *sighted, const char *data, size_t size) noexcept nogil
 # The writer's: asks for what the next AHEAD_MAX of so many entries, writes or reads, will look at; from the first on they are
 # whole.  `found`, unless it is NULL, has room for AHEAD_MAX.
 cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ahead_t *found) noexcept nogil

@@ -3,6 +3,9 @@ places of memory, one after the other, that no cache may hold: the index's bucke
 is asked for those of many requests at once, step by step, and has brought them when they are served.  So are the chains of the
 index that its writer is about to split, or to put a snapshot's znodes into.
 
+A processor stands still while it finds a page, and finds several side by side; but of hundreds of lines that are asked for at once
+it drops many.  So a worker asks at once only for what lies on another page, and for the rest a few reads before it needs it.
+
 Rule: nothing is answered here, and a request's places are not believed: one that is wrong by now has been fetched in vain.
 Rule: who uses a likely znode compares its path, and knows that none was deleted since.
 Rule: what is the writer's alone believes the refs that it reads."""
@@ -19,13 +22,14 @@ cdef enum:
     PATH_AT = 16                # in a frame: size, xid, type, size of the path
     LINE = 64
     CHAIN_STEPS_MAX = 4         # hardly one znode in a hundred stands further back
+    LINES_AHEAD = 4             # reads, which take longer than memory does
 
 
 ctypedef struct wanted_t:
     const void *at              # what was asked for last: its bucket, then a znode of its chain
     uint32_t size               # of its path
     uint16_t tag
-    uint16_t number             # of its entry
+    uint16_t number             # of its entry, or frame
 
 
 ctypedef struct index_t:        # the index as it was at one look
@@ -55,14 +59,24 @@ cdef inline bint begins_with_path(int32_t op) noexcept nogil:
             or op == OPCODE_GET_CHILDREN2)
 
 
-cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil:
+cdef void ahead_serve(arena_t *a, sighted_t *sighted, const char *data, size_t size) noexcept nogil:
+    if sighted.taken == sighted.count:
+        sight(a, sighted, data, size)
+    if sighted.taken < sighted.count:
+        if sighted.later[sighted.taken].znode != NULL:
+            prefetch_lines(&sighted.later[sighted.taken])
+        sighted.taken += 1
+
+
+cdef void sight(arena_t *a, sighted_t *sighted, const char *data, size_t size) noexcept nogil:
+    """Finds the znodes of the reads among the first frames in these bytes."""
     cdef wanted_t wanted[AHEAD_MAX]
     cdef index_t index = index_now(a)
     cdef size_t length, used = 0
-    cdef uint32_t path_size
+    cdef uint32_t path_size, frames = 0
     cdef const char *at
     cdef int count = 0
-    while count < AHEAD_MAX and size - used >= PATH_AT:
+    while frames < AHEAD_MAX and size - used >= PATH_AT:
         at = data + used
         length = 4 + <size_t>load_be32(at)
         if length > size - used:
@@ -71,9 +85,12 @@ cdef size_t ahead_look(arena_t *a, const char *data, size_t size) noexcept nogil
         path_size = load_be32(at + 12) if length >= PATH_AT else 0
         if begins_with_path(<int32_t>load_be32(at + 8)) and 0 < path_size <= length - PATH_AT:
             want(&index, &wanted[count], at + PATH_AT, path_size)
+            wanted[count].number = <uint16_t>frames
             count += 1
-    fetch(a, wanted, count, NULL, False)
-    return used if used else size
+        sighted.later[frames].znode = NULL
+        frames += 1
+    sighted.count, sighted.taken = frames, 0
+    fetch(a, wanted, count, NULL, sighted.later, False)
 
 
 cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ahead_t *found) noexcept nogil:
@@ -94,7 +111,7 @@ cdef void ahead_apply(arena_t *a, const entry_t *entry, uint32_t entries, ahead_
                 wanted[count].number = <uint16_t>i
                 count += 1
         entry = <const entry_t *>(<const char *>entry + entry.size)
-    fetch(a, wanted, count, found, True)
+    fetch(a, wanted, count, found, NULL, True)
 
 
 cdef void ahead_chains(arena_t *a, const ref_t *firsts, size_t count) noexcept nogil:
@@ -125,6 +142,13 @@ cdef inline void prefetch_all(const char *at, size_t size) noexcept nogil:
         prefetch(at + 2 * LINE)
 
 
+cdef inline void prefetch_lines(const lines_t *lines) noexcept nogil:
+    prefetch(lines.znode)
+    prefetch_all(lines.znode + ZNODE_HEAD, lines.path_size)
+    if lines.data != NULL:
+        prefetch_all(lines.data, lines.data_size)
+
+
 cdef inline const char *see(arena_t *a, ref_t ref, uint64_t size, bint is_writer) noexcept nogil:
     if is_writer:
         return <const char *>arena_own(a, ref) if ref else NULL
@@ -142,10 +166,11 @@ cdef inline bint look(arena_t *a, wanted_t *wanted, ref_t ref, bint is_writer) n
     return True
 
 
-cdef inline void fetch(arena_t *a, wanted_t *wanted, int count, ahead_t *found, bint is_writer) noexcept nogil:
-    """Follows all chains side by side; those that go on move to the front of `wanted`."""
+cdef inline void fetch(arena_t *a, wanted_t *wanted, int count, ahead_t *found, lines_t *later, bint is_writer) noexcept nogil:
+    """Follows all chains side by side; those that go on move to the front of `wanted`.  The writer's `found` is filled, or a
+    worker's `later`."""
     cdef const znode_t *znode
-    cdef const char *data
+    cdef lines_t lines
     cdef int i, _step, left = 0
     for i in range(count):
         wanted[left] = wanted[i]
@@ -155,13 +180,15 @@ cdef inline void fetch(arena_t *a, wanted_t *wanted, int count, ahead_t *found, 
         for i in range(count):
             znode = <const znode_t *>wanted[i].at
             if peek16(&znode.hash_tag) == wanted[i].tag:
+                lines.znode, lines.path_size = <const char *>znode, wanted[i].size
+                lines.data, lines.data_size = see(a, peek32(&znode.data), 1, is_writer), peek32(&znode.data_size)
                 if is_writer:
                     found[wanted[i].number].likely = <ref_t>(<size_t>(<const char *>znode - a.base) // GRANULE)
-                prefetch(znode)
-                prefetch_all(znode.path, wanted[i].size)
-                data = see(a, peek32(&znode.data), 1, is_writer)
-                if data != NULL:
-                    prefetch_all(data, peek32(&znode.data_size))
+                if is_writer or wanted[i].number < LINES_AHEAD:
+                    prefetch_lines(&lines)
+                else:
+                    prefetch(lines.znode if lines.data == NULL else lines.data)
+                    later[wanted[i].number - LINES_AHEAD] = lines
             else:
                 wanted[left] = wanted[i]
                 left += look(a, &wanted[left], peek32(&znode.hash_next), is_writer)

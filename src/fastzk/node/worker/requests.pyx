@@ -18,7 +18,7 @@ Rules:
     waits for is there.  So there is no queue of requests, and the order of replies is the order of requests.
   * A session that only this worker knows comes into the log before its first write."""
 
-from fastzk._core.memory.prefetch cimport ahead_look, ahead_pays
+from fastzk._core.memory.prefetch cimport ahead_pays, ahead_serve, sighted_t
 from fastzk._core.codes cimport (
     ERR_BAD_ARGUMENTS, ERR_EPHEMERAL_ON_LOCAL_SESSION, ERR_MARSHALLING, ERR_NOT_READ_ONLY, ERR_NO_NODE, ERR_SYSTEM,
     ERR_THROTTLED_OP, ERR_UNIMPLEMENTED, OPCODE_ADD, OPCODE_ADD_WATCH, OPCODE_AUTH, OPCODE_CHECK_WATCHES, OPCODE_CLOSE_SESSION,
@@ -158,10 +158,12 @@ cdef class Requests(WatchRequests):
     cdef size_t serve(self, connection_t *c, int32_t slot, const char *data, size_t size) noexcept nogil:
         """Takes frames until one must wait, is not whole, or the connection ends; gives how many bytes were taken."""
         cdef size_t used = 0
-        cdef size_t ahead = 0 if ahead_pays(&self.arena.arena) else size
+        cdef bint looks_ahead = ahead_pays(&self.arena.arena)
+        cdef sighted_t sighted
         cdef size_t limit
         cdef int32_t length
         cdef bint is_limited = self.limits.count != 0
+        sighted.count = sighted.taken = 0
         c.is_full = 0
         while c.state != CONNECTION_CLOSING and not c.is_ending and c.waits_for == WAITS_NOT and size - used >= 4:
             if c.state == CONNECTION_WAITING:
@@ -180,8 +182,8 @@ cdef class Requests(WatchRequests):
                 break
             if size - used - 4 < <size_t>length:
                 break
-            if used >= ahead:
-                ahead = used + ahead_look(&self.arena.arena, data + used, size - used)
+            if looks_ahead:
+                ahead_serve(&self.arena.arena, &sighted, data + used, size - used)
             if c.state == CONNECTION_NEW:
                 if not self.handshake(c, slot, data + used + 4, <size_t>length):
                     break
