@@ -64,7 +64,6 @@ REASONS = {
     "large tree": (
         "A tree of gigabytes fits no cache: a read waits for memory for the index, the znode and its data, each on a page that "
         "is not in its cache. Pipelined reads fetch ahead for one another, and the arena has huge pages; to fetch for more of "
-        "them at once, or a step further with each that is answered, gained nothing. Next: a part of the hash in the index, so "
-        "that fewer znodes are looked at in vain."
+        "them at once gained nothing. Next: a part of the hash in the index, so that fewer znodes are looked at in vain."
     ),
 }

@@ -36,6 +36,17 @@ def test_many_reads_are_answered_as_one_by_one(bench: counted.Bench) -> None:
     assert len(together) > 190 * len(counted.VALUE), "most of them are there"
 
 
+@pytest.mark.parametrize("count", [1, 4, 5, 63, 64, 65, 129])
+def test_frames_that_name_no_znode_may_stand_anywhere_among_them(bench: counted.Bench, count: int) -> None:
+    """A ping is shorter than what is looked at of a frame."""
+    rng, ping = random.Random(count), counted.text(struct.pack(">ii", -2, 11))
+    reads = [bench.frames(counted.GET_DATA, [counted.path(number) + b"\0"]) for number in range(count)]
+    frames = [ping if rng.random() < 0.3 else read for read in reads] + [ping]
+    answers = [asked(bench, frame) for frame in frames]
+    assert all(answers)
+    assert asked(bench, b"".join(frames)) == b"".join(answers)
+
+
 def test_frames_of_chance_do_no_harm(bench: counted.Bench) -> None:
     """Paths of any announced length, of any operation, up to the last byte."""
     rng = random.Random(2)
