@@ -11,7 +11,9 @@ from typing import Any
 import pytest
 
 from fastzk import Client
-from fastzk.errors import BadVersionError, NoNodeError
+from fastzk.data import ACL, ANYONE_ID_UNSAFE, Id, make_digest_acl
+from fastzk.defs import Perms
+from fastzk.errors import BadVersionError, NoAuthError, NoNodeError
 from fastzk.recipes import Configuration, Settings
 
 WAIT_S = 20.0
@@ -90,3 +92,66 @@ def test_what_is_no_configuration_is_told(clients: Clients) -> None:
         clients[0].set("/config", data)
         with pytest.raises(ValueError, match="/config holds no configuration"):
             Configuration(clients[0], "/config").read()
+
+
+def logged_in(hosts: str, name: str, **options: Any) -> Client:
+    return Client(hosts, auth_data=[("digest", f"{name}:secret")], linearizable=True, **options)
+
+
+def may_read(client: Client, path: str) -> bool:
+    client.sync(path)
+    try:
+        client.get(path)
+    except NoAuthError:
+        return False
+    return True
+
+
+def test_the_history_is_read_and_changed_by_no_more_than_the_values_are(native_hosts: tuple[str, str], clients: Clients) -> None:
+    acl = [make_digest_acl("owner", "secret", all=True), make_digest_acl("reader", "secret", read=True)]
+    with logged_in(native_hosts[0], "owner") as owner, logged_in(native_hosts[0], "reader") as reader:
+        owner.create("/config", acl=acl)
+        Configuration(owner, "/config").update(password="first")
+        assert not may_read(clients[0], "/config/0000000001")
+        assert [each.values for each in Configuration(reader, "/config").history()] == [{"password": "first"}]
+        with pytest.raises(NoAuthError):
+            reader.set("/config/0000000001", b'{"password": "for the next rollback"}')
+        owner.delete("/config", recursive=True)
+
+
+@pytest.mark.parametrize("has_default", [False, True])
+def test_a_writer_who_is_not_told_the_whole_acl_shows_the_history_to_no_stranger(
+    native_hosts: tuple[str, str], clients: Clients, has_default: bool
+) -> None:
+    """Only who may change an ACL sees its digests."""
+    acl = [
+        make_digest_acl("owner", "secret", all=True),
+        make_digest_acl("writer", "secret", read=True, write=True, create=True, delete=True),
+    ]
+    hosts, entry = native_hosts[0], "/config/0000000003"
+    with logged_in(hosts, "owner") as owner, logged_in(hosts, "writer", default_acl=acl if has_default else None) as writer:
+        owner.create("/config", acl=acl)
+        config = Configuration(writer, "/config", versions_kept=2)
+        for number in range(3):
+            config.update(number=number)
+        assert [may_read(each, entry) for each in (clients[0], writer, owner)] == [False, True, has_default]
+        assert config.rollback(2).values == {"number": 1}
+        for name in owner.get_children("/config"):
+            owner.delete(f"/config/{name}")
+        owner.delete("/config")
+
+
+def test_a_writer_without_a_name_keeps_a_history_where_others_have_names(native_hosts: tuple[str, str], clients: Clients) -> None:
+    here = ACL(int(Perms.ALL & ~Perms.ADMIN), Id("ip", "127.0.0.1"))
+    with logged_in(native_hosts[0], "owner") as owner:
+        clients[0].create("/config", acl=[here, make_digest_acl("owner", "secret", all=True)])
+        Configuration(clients[0], "/config").update(number=1)
+        assert owner.get_acls("/config/0000000001")[0] == [here]
+
+
+def test_the_history_of_an_open_znode_has_the_default_acl(native_hosts: tuple[str, str], clients: Clients) -> None:
+    acl = [ACL(int(Perms.READ), ANYONE_ID_UNSAFE)]
+    clients[0].create("/config")
+    with Client(native_hosts[0], default_acl=acl, linearizable=True) as client:
+        Configuration(client, "/config").update(number=1)
+        assert client.get_acls("/config/0000000001")[0] == acl

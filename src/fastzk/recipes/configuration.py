@@ -23,7 +23,7 @@ It is on a quorum's disks, with its entry in the history, when the call returns;
 of sessions do not touch the values.  A reader may be a moment behind, and never goes back."""
 
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
@@ -31,7 +31,8 @@ from typing import Any, NamedTuple
 from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.values import check_function
-from fastzk.data import ZnodeStat
+from fastzk.data import ACL, AUTH_IDS, OPEN_ACL_UNSAFE, ZnodeStat
+from fastzk.defs import Perms
 from fastzk.errors import BadVersionError, NoNodeError
 from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import checked_client
@@ -92,10 +93,15 @@ class Configuration:
         After a ConnectionLoss nobody knows whether it was done; read() tells."""
         data = json.dumps(dict(values), allow_nan=False, sort_keys=True).encode()
         while True:
+            acl = self.client.get_acls_async(self.path)
             entries = self._entries()
             transaction = self.client.transaction()
             transaction.set_data(self.path, data, version)
-            transaction.create(self._entry(version + 1), data)
+            try:
+                transaction.create(self._entry(version + 1), data, self._acl_of_entry(acl.get()[0]))
+            except NoNodeError:
+                self.client.ensure_path(self.path)  # it is the first time
+                continue
             for name in entries[: max(0, len(entries) + 1 - self._versions_kept)]:
                 transaction.delete(paths.join(self.path, name))
             try:
@@ -104,8 +110,20 @@ class Configuration:
             except BadVersionError:
                 raise BadVersionError(f"{self.path} has changed since version {version} was read") from None
             except NoNodeError:
-                # It is the first time, or somebody has removed an old entry.
-                self.client.ensure_path(self.path)
+                continue  # somebody has removed an old entry, or all
+
+    def _acl_of_entry(self, told: Sequence[ACL]) -> Sequence[ACL]:
+        """An entry is a copy of the values, so it has their ACL, unless that is the open one.
+
+        Who may not change an ACL is not told its digests: he gives his default_acl, or else stands in their place himself."""
+        own = self.client.default_acl
+        known = [each for each in told if each.id.scheme != "digest" or not each.id.id.endswith(":x")]
+        if len(known) == len(told):
+            return own if tuple(told) == OPEN_ACL_UNSAFE else told
+        if tuple(own) != OPEN_ACL_UNSAFE:
+            return own
+        has_name = any(scheme == "digest" for scheme, _ in self.client.auth_data)
+        return [*known, ACL(int(Perms.READ), AUTH_IDS)] if has_name else known
 
     def update(self, /, change: Callable[[dict[str, Any]], object] | Mapping[str, Any] = _NOTHING, **values: Any) -> Settings:
         """Changes some values, given as for dict.update(), and gives what is there then.
