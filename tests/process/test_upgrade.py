@@ -227,6 +227,17 @@ def test_an_observer_of_a_former_version_that_is_started_after_it_was_added_stop
         wait_for(lambda: not old.mode(), 20, "it to stop serving")
 
 
+@pytest.mark.parametrize(("size", "options"), [(1, []), (3, []), (3, ["--no-reconfig"])])
+def test_a_former_leader_is_not_said_to_have_ended_an_upgrade(former: Path, disk: Path, size: int, options: list[str]) -> None:
+    ensemble = Ensemble(size, disk, options)
+    for node in ensemble.nodes:
+        node.command[: len(node_command())] = [str(former / "bin" / "fastzk-node")]
+        node.environment[SUPER_DIGEST_VARIABLE] = SUPER_DIGEST
+    with ensemble:
+        refused = fastzk(disk, "-s", ensemble.native_hosts, "finalize", code=1, FASTZK_AUTH=f"digest:{SUPER}")
+        assert "nothing is changed: the leader is of an older version" in refused.stderr
+
+
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_former_version_does_not_serve_after_all_were_killed_just_as_the_upgrade_ended(
     former: Path, disk: Path, size: int

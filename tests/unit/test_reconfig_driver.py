@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from fastzk import limits
 from fastzk._core.apply.blocks import Entry
+from fastzk._core.apply.machine import RULES
 from fastzk.config import Address
 from fastzk.errors import ErrorCode
 from fastzk.node.admin.zk_config_text import Doors
@@ -237,6 +238,14 @@ def test_an_upgrade_is_ended_when_every_member_is_of_the_new_version() -> None:
     assert (story.twin.answers[-1], story.twin.is_final) == ((9, ErrorCode.OK), True)
     assert story.twin.heard_since_ms >= asked_ms + limits.TRANSFER_MS_MAX, "each request needs answers of its own"
     assert story.steps == [], "it changes no members"
+
+
+@pytest.mark.parametrize(("newer", "code"), [(-1, ErrorCode.OK), (0, ErrorCode.OK), (1, ErrorCode.BAD_ARGUMENTS)])
+def test_a_leader_ends_no_upgrade_for_who_means_newer_rules_than_it_knows(newer: int, code: ErrorCode) -> None:
+    story = Story()
+    story.ask(body([f"{FINALIZE} {RULES + newer}"]))
+    story.commit()
+    assert (story.twin.answers, story.twin.is_final) == ([(7, code)], code == ErrorCode.OK)
 
 
 @pytest.mark.parametrize("unsure", [[], [4]])

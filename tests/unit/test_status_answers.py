@@ -85,6 +85,19 @@ def test_it_is_said_when_a_node_may_not_tell_its_troubles(version: str, mntr: st
     assert (ended.return_value, f"`mntr` is not answered by {node}" in ended.stderr) == (0, is_said)
 
 
+@pytest.mark.parametrize("rules", ["", "zk_rules_known\t5\n"])
+def test_a_former_leader_whose_own_upgrade_is_ended_does_not_hide_the_next(rules: str) -> None:
+    srvr = SRVR.replace("3.9.5", "3.9.5-fastzk-0.1.0")
+    leading = {"srvr": srvr.format(mode="leader"), "mntr": f"zk_upgrade_open\t0\nzk_upgrade_ended\t1\n{rules}"}
+    following = {"srvr": srvr.format(mode="follower"), "mntr": "zk_upgrade_open\t1\nzk_upgrade_ended\t0\nzk_rules_known\t6\n"}
+    with answering(leading) as old, answering(following) as new:
+        mixed = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False)
+        alone = CliRunner().invoke(cli, ["status", old], catch_exceptions=False, standalone_mode=False)
+    assert (mixed.return_value, alone.return_value) == (0, 0)
+    assert f"Still of the former version: {old}\n" in mixed.stdout
+    assert "former" not in alone.stdout
+
+
 @pytest.mark.parametrize("is_ended", [0, 1])
 def test_a_former_version_that_serves_is_well_only_while_the_upgrade_is_open(is_ended: int) -> None:
     srvr = SRVR.replace("3.9.5", "3.9.5-fastzk-0.1.0")

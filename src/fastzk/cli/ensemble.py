@@ -34,6 +34,7 @@ from fastzk.errors import (
     NewConfigNoQuorumError,
     NoAuthError,
     NoNodeError,
+    ReconfigDisabledError,
     ReconfigInProcessError,
     RolledBackError,
     UnimplementedError,
@@ -248,14 +249,16 @@ def delquota(connection: Connection, /, path: str, **named: bool) -> None:
 @pass_connection
 def finalize(connection: Connection) -> None:
     """Ends an upgrade: the new version's rules hold, and no node can go back to the old one; for the super user."""
+    from fastzk._core.apply.machine import RULES
     from fastzk.state.reconfig import FINALIZE
 
     try:
-        connection.client.reconfig(FINALIZE, None, None)
+        connection.client.reconfig(f"{FINALIZE} {RULES}", None, None)
     except NoAuthError:
         raise click.ClickException(f"only the super user may do that: {WHO_RULES}") from None
-    except BadArgumentsError:
-        raise click.ClickException("the leader is of an older version: upgrade every node first") from None
+    except (BadArgumentsError, ReconfigDisabledError, UnimplementedError):  # it takes this for a change of members
+        advice = "upgrade every node first, or end an upgrade to their version with its own `fastzk`"
+        raise click.ClickException(f"nothing is changed: the leader is of an older version than this command; {advice}") from None
     except ReconfigInProcessError:
         raise click.ClickException(
             "nothing is changed: a change of members is under way; say it again when that has ended"

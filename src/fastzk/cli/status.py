@@ -34,7 +34,7 @@ ANSWER_BYTES_MAX = 65536
 EVERY_S = 1.0
 READ_ONLY = "read-only"
 SERVING = ("leader", "follower", "standalone", "observer", READ_ONLY)
-# Of Node.upgrade: a former version can come back; none can; the node is of one that knows no end of an upgrade.
+# Of Node.upgrade: a former version can come back; none can; the node is of an older one than another, or of one that knows no end.
 OPEN, ENDED, FORMER = "open", "ended", "former"
 
 _NOT_SERVING = "not currently serving"
@@ -60,6 +60,7 @@ class Node(NamedTuple):
     has_unused_files: bool = False  # of TLS: it goes on with those from before, and a restart would not
     leader_id: int = 0  # of one that leads: its own number, if it tells
     is_mntr_off: bool = False  # a node of fastzk that does not answer it: nothing is known of upgrade, disk and TLS
+    rules_known: int = 0  # the newest of its version, if it tells
 
 
 @click.command()
@@ -240,7 +241,10 @@ def _alone(connection: Connection) -> Node:
 def _ask(connection: Connection, addresses: Sequence[Address]) -> list[Node]:
     tls = connection.place.tls_client()
     with ThreadPoolExecutor(len(addresses)) as pool:
-        return list(pool.map(partial(_ask_one, tls), addresses))
+        nodes = list(pool.map(partial(_ask_one, tls), addresses))
+    newest = max(node.rules_known for node in nodes)
+    # What such a one says of an upgrade is of that to its own version.
+    return [node._replace(upgrade=FORMER) if node.upgrade and node.rules_known < newest else node for node in nodes]
 
 
 def _ask_one(tls: "Tls | None", address: Address) -> Node:
@@ -272,6 +276,7 @@ def _with_reason(node: Node, tls: "Tls | None", address: Address) -> Node:
 def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
     said = _said(tls, address, b"mntr", "\t")
+    rules = said.get("zk_rules_known", "")
     return node._replace(
         is_mntr_off=not said,
         upgrade=_upgrade_of(said),
@@ -280,6 +285,7 @@ def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
         is_disk_stalled=said.get("zk_disk_stalled") == "1",
         is_tls_refused=said.get("zk_peer_tls_refusals", "0") != "0",
         has_unused_files=said.get("zk_tls_files_unused") == "1",
+        rules_known=int(rules) if rules.isdecimal() else 0,
     )
 
 

@@ -5,8 +5,8 @@
     leaving   ids, separated by commas
     new       servers, separated by commas or line feeds: all members there will be; excludes the other two
 
-joining may be FINALIZE instead, which changes no members (node/engine/agreed_settings.py).  ZooKeeper, and versions that do not
-know it, refuse that as text that is none.
+joining may be `finalize` instead, which changes no members (node/engine/agreed_settings.py); or `finalize N`, for a leader that
+knows rules N.  ZooKeeper, and versions that do not know a form, refuse it as text that is none.
 
 Theory of operation.  Members change in up to three steps, each of which is safe by itself (raft/membership.py):
 
@@ -73,6 +73,12 @@ def decode_reconfig(body: bytes) -> Texts:
         raise ReconfigError(ErrorCode.MARSHALLING_ERROR, str(error)) from error
     joining, leaving, new = (None if text is None else text.decode(errors="replace") for text in texts)
     return Texts(joining, leaving, new, version)
+
+
+def rules_to_finalize(texts: Texts) -> int | None:
+    """The rules that a request to end an upgrade wants to hold at least; None: it is no such request."""
+    asked = re.fullmatch(FINALIZE + r"(?: ([0-9]{1,9}))?", texts.joining or "")
+    return int(asked[1] or 0) if asked else None
 
 
 def parse_reconfig(texts: Texts) -> Reconfig:

@@ -164,6 +164,7 @@ OWN_COUNTERS = (
     Counter(ENGINE, "snapshot_failed", GAUGE, "", "1 from a snapshot that was given up until one is written"),
     Counter(ENGINE, "upgrade_open", GAUGE, "", "1 while a former version can come back: `fastzk finalize` ends that"),
     Counter(ENGINE, "upgrade_ended", GAUGE, "", "1 once this version's rules hold; while neither is 1 the node does not know"),
+    Counter(ENGINE, "rules_known", GAUGE, "", "the newest rules of its version; a former version has a lower number, or none"),
 )
 COUNTERS = (*_SHARED, *OWN_COUNTERS)
 

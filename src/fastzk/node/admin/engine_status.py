@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from fastzk._core.apply.machine import RULES
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
 from fastzk.node.admin.counter_page import StatsPage
@@ -146,6 +147,7 @@ class EngineStatus:
             "disk_stalled": int(self._is_disk_stalled),
             "upgrade_open": int(upgrade.is_open),
             "upgrade_ended": int(upgrade.is_ended),
+            "rules_known": RULES,
             "memory_limit_bytes": self._memory_limit,
             "request_bytes_max": self._request_bytes_max,
         }

@@ -29,19 +29,20 @@ from typing import Protocol
 
 from fastzk import limits
 from fastzk._core.apply.blocks import Entry, make_entry
+from fastzk._core.apply.machine import RULES
 from fastzk.config import Address
 from fastzk.defs import OpCode
 from fastzk.errors import ErrorCode
 from fastzk.node.admin.zk_config_text import Doors, members_text
 from fastzk.state.members import Asker, Members
 from fastzk.state.reconfig import (
-    FINALIZE,
     Reconfig,
     ReconfigError,
     decode_reconfig,
     joint,
     new_voters,
     parse_reconfig,
+    rules_to_finalize,
     wanted_members,
     with_learners,
 )
@@ -225,8 +226,8 @@ class ReconfigDriver:
             if judged not in (ErrorCode.OK, ErrorCode.NO_AUTH):
                 raise ReconfigError(ErrorCode.SYSTEM_ERROR if judged > 0 else ErrorCode(judged), "its session cannot ask")
             is_allowed = judged == ErrorCode.OK
-            if decode_reconfig(entry.body).joining == FINALIZE:
-                self._finalize(entry, now_ms, is_allowed=is_allowed)
+            if (rules := rules_to_finalize(decode_reconfig(entry.body))) is not None:
+                self._finalize(entry, rules, now_ms, is_allowed=is_allowed)
             else:
                 self._begin(entry, self._permit(entry, is_allowed=is_allowed), now_ms)
         except _TooEarly:
@@ -238,7 +239,9 @@ class ReconfigDriver:
             self._ask_again(entry.node_id)
         return True
 
-    def _finalize(self, entry: Entry, now_ms: int, *, is_allowed: bool) -> None:
+    def _finalize(self, entry: Entry, rules: int, now_ms: int, *, is_allowed: bool) -> None:
+        if rules > RULES:
+            raise ReconfigError(ErrorCode.BAD_ARGUMENTS, "`fastzk finalize` is of a newer version than this node")
         if not is_allowed:
             raise ReconfigError(ErrorCode.NO_AUTH, "it may not write /zookeeper/config")
         if self.phase is not Phase.IDLE:

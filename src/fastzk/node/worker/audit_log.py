@@ -23,7 +23,7 @@ from typing import Any
 from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
-from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig
+from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig, rules_to_finalize
 from fastzk.storage.permissions import user_name
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
@@ -228,7 +228,7 @@ def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bo
 
 def _is_finalize(reconfig: bytes) -> bool:
     try:
-        return decode_reconfig(reconfig).joining == FINALIZE
+        return rules_to_finalize(decode_reconfig(reconfig)) is not None
     except ReconfigError:
         return False
 
