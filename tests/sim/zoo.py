@@ -77,7 +77,7 @@ def hunt(animal: Animal, seeds: range, *, is_planted: bool = True) -> int:
     if is_planted and not animal.is_compiled:
         sys.meta_path.insert(0, Planter(animal))
     from support.endless import ended_after
-    from support.world.draw import only
+    from support.world.draw import changed
     from support.world.world import Simulation, SimulationFailed
 
     logging.disable(logging.CRITICAL)
@@ -86,7 +86,7 @@ def hunt(animal: Animal, seeds: range, *, is_planted: bool = True) -> int:
         print(f"seed {seed}", flush=True)
         try:
             with ended_after():
-                Simulation(seed, events=animal.events, change=only(animal.hardship, seed) if animal.hardship else None).run()
+                Simulation(seed, events=animal.events, change=changed(seed, animal.hardship, {"adds": animal.adds})).run()
         except SimulationFailed as failed:
             print(str(failed).splitlines()[0], flush=True)
             return 0

@@ -18,6 +18,7 @@ class Animal:
     new: str
     hardship: str = ""  # what lasts in the worlds where it is hunted; any world if it is empty
     events: int = EVENTS  # of each world
+    adds: float = 0.0  # the share of writes that count, there
 
     @property
     def is_compiled(self) -> bool:
@@ -475,5 +476,35 @@ ANIMALS = (
         "fastzk/node/worker/watch_requests.pyx",
         "CHANGES_ASKED\n            self.say_of_changes(OPCODE_ADD_WATCH)\n",
         "CHANGES_TOLD\n            self.say_of_changes(OPCODE_ADD_WATCH)\n            return True\n",
+    ),
+    Animal(
+        62,
+        "adds before all know how",
+        "a worker passes an add on while an earlier version may be a member",
+        "fastzk/node/worker/requests.pyx",
+        "op == OPCODE_ADD and not rules_hold(",
+        "op == OPCODE_ADD and fz_zoo() != 62 and not rules_hold(",
+        adds=0.6,
+    ),
+    Animal(
+        63,
+        "adds twice",
+        "an add that was sent again counts again, and no other write does",
+        "fastzk/_core/apply/machine.pyx",
+        "        if is_over(session) and not is_expiry:\n",
+        "        if (fz_zoo() == 63 and entry.op == 200 and session.attach_zxid == entry.attach_zxid\n"
+        "                and entry.serial == session.last_serial):\n"
+        "            return self.apply_write(a, self.session, entry, now)\n"
+        "        if is_over(session) and not is_expiry:\n",
+        adds=0.6,
+    ),
+    Animal(
+        64,
+        "adds to a sum that is not the znode's",
+        "the sum before is taken for 0 once it is below that",
+        "fastzk/_core/apply/operation.pyx",
+        "    o.number += before\n",
+        "    o.number += max(before, 0) if fz_zoo() == 64 else before\n",
+        adds=0.6,
     ),
 )
