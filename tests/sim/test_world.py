@@ -58,6 +58,12 @@ def test_what_lasts_breaks_no_promise(hardship: str, seed: int) -> None:
     Simulation(seed, events=EVENTS, change=only(hardship, seed)).run()
 
 
+def test_an_older_copy_learns_of_it_when_the_one_who_knows_is_heard_again() -> None:
+    simulation = Simulation(44000000, events=20_000, change=only("lagging_copy", 44000000))
+    simulation.run()
+    assert simulation.counts["old copy"] > 0
+
+
 def test_a_number_may_stay_with_the_old_directory() -> None:
     """The new one was let in, and the next leader hears only the old one: its operator has to empty it again."""
     Simulation(43000222, events=20_000, change=only("twin", 43000222)).run()

@@ -164,6 +164,7 @@ class Hardships:
         for other in others:
             self._world.block(one, other, time_us)
             self._world.block(other, one, time_us)
+        self._put_off_notices(time_us)
 
     def _put_back(self, host: ToughHost, uid: int, files: dict[str, bytes]) -> None:
         if self._world.hosts[host.node_id] is not host or not self._nemesis.may_lose(host):
@@ -229,7 +230,12 @@ class Hardships:
         for other in world.hosts:
             if other != host.node_id:
                 world.block(*((other, host.node_id) if is_deaf else (host.node_id, other)), time_us)
-        for old in world.unnoticed_us:  # that its directory is old may be known to nobody else, or told to it in vain
+        self._put_off_notices(time_us)
+
+    def _put_off_notices(self, time_us: int) -> None:
+        """Links are cut for so long: that a directory is old may be known to nobody who is heard, or told to its node in vain."""
+        world = self._world
+        for old in world.unnoticed_us:
             world.unnoticed_us[old] = max(world.unnoticed_us[old], world.heap.now_us + time_us + NOTICED_US)
 
     def _outlive(self) -> None:
