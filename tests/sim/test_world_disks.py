@@ -80,6 +80,28 @@ def test_no_vote_waits_behind_other_files(monkeypatch: pytest.MonkeyPatch) -> No
     assert world.leader_host() is not former
 
 
+@pytest.mark.parametrize("entries", [20, 1_000_000], ids=["snapshot", "log"])
+def test_what_a_follower_lacks_waits_behind_no_other_files(entries: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A leader that writes down members and removes snapshots more often than its disk can sync once had no time to read."""
+
+    def change(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=entries, kept=1), 1_500
+        draw.peer_limits = replace(draw.peer_limits, window_bytes_max=1_000, window_spare_bytes_max=0)
+
+    world = Calm(change)
+    leader, behind = world.leader_host(), world.followers()[0]
+    with monkeypatch.context() as patch:
+        patch.setattr(behind, "start", lambda: None)
+        behind.crash("for long")
+        world.write(seconds=10, rate=10)
+    assert leader.core is not None
+    assert (leader.core.log.first_index > 50) == (entries == 20)
+    monkeypatch.setattr(leader.core.files._thread, "_plan", lambda: None)  # its next task never ends
+    behind.start()
+    world.run_for(5)
+    assert applied_index(behind) == applied_index(leader) > 100
+
+
 def test_a_leader_with_a_slow_disk_hands_over_once() -> None:
     world = Calm()
     slow = world.leader_host()

@@ -386,7 +386,7 @@ ANIMALS = (
         "lets what is fetched be overtaken",
         "a snapshot goes as soon as there are newer ones, though a node is fetching it",
         "fastzk/node/engine/sharing.py",
-        "        return sorted({fetch.index for fetch in self._fetches.values()})\n",
+        "        return sorted({*self._offered.values(), *(fetch.index for fetch in self._fetches.values())})\n",
         "        return []\n",
         "overtaking",
         LONG_EVENTS,

@@ -15,7 +15,7 @@ from fastzk._core.tree.namespace import format_tree
 from fastzk.node.engine import sharing
 from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.fetching import SAID_MS, Fetching
-from fastzk.node.engine.sharing import BEGIN_MS, RETRY_MS, Sharing
+from fastzk.node.engine.sharing import BEGIN_MS, OFFER_MS, RETRY_MS, Sharing
 from fastzk.storage import snapshot_transfer
 from fastzk.storage.disk_thread import DiskThread
 from fastzk.storage.snapshots import PARTIAL, SnapshotStore
@@ -231,7 +231,7 @@ def test_what_was_read_ahead_and_an_offer_that_is_repeated_wait_for_no_disk(piec
         assert two.tasks.is_busy == (number % int(pieces) == 0)
         two.wait_for_disks()
         assert two.on_way.pop() == two.piece(NEWER, offset)
-        two.sharing.tick(number * sharing.OFFER_MS, [FOLLOWER])
+        two.sharing.tick(number * OFFER_MS, [FOLLOWER])
         offer = two.on_way.pop()
         assert (offer.index, offer.size) == (NEWER, len(two.content(NEWER)))
 
@@ -276,6 +276,42 @@ def test_a_leader_lets_go_of_a_snapshot_that_nobody_fetches_any_more() -> None:
     two.wait_for_disks()
     assert two.sharing.fetched() == []
     assert two.source.open_count == 0
+
+
+def test_what_is_offered_is_kept_until_it_could_have_been_asked_for() -> None:
+    """However long the leader's disk takes for the offer; a newer one would have it removed meanwhile."""
+    two = Two()
+    two.source.rename(two.offered.path(NEWER), "/data/later")
+    two.sharing.tick(0, [FOLLOWER])
+    two.source.rename("/data/later", two.offered.path(NEWER))
+    two.sharing.tick(3 * OFFER_MS, [FOLLOWER])
+    assert two.sharing.fetched() == [OLDER]
+    two.wait_for_disks()
+    two.sharing.tick(4 * OFFER_MS - 1, [FOLLOWER])
+    assert two.sharing.fetched() == [OLDER]
+    assert two.go_on()
+    assert two.store.list() == [OLDER]
+
+
+def test_who_asks_for_no_offer_has_only_the_newest_kept_and_none_once_he_is_not_behind() -> None:
+    two = Two()
+    two.source.rename(two.offered.path(NEWER), "/data/later")
+    two.offer(messages=0)
+    two.source.rename("/data/later", two.offered.path(NEWER))
+    two.offer(messages=0, after_ms=OFFER_MS)
+    assert (two.sharing.fetched(), two.source.open_count) == ([NEWER], 1)
+    two.sharing.tick(two.now_ms, [])
+    two.wait_for_disks()
+    assert (two.sharing.fetched(), two.source.open_count) == ([], 0)
+
+
+def test_a_leader_lets_go_of_a_snapshot_that_was_offered_and_is_removed() -> None:
+    two = Two()
+    two.offer(messages=0)
+    two.offered.remove(NEWER)
+    two.sharing.tick(two.now_ms, [FOLLOWER], {NEWER})
+    two.wait_for_disks()
+    assert (two.sharing.fetched(), two.source.open_count) == ([], 0)
 
 
 def test_a_leader_lets_go_of_a_snapshot_that_was_removed_while_it_is_fetched() -> None:

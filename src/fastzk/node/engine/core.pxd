@@ -33,6 +33,7 @@ cdef class NodeCore:
     cdef readonly object log
     cdef readonly object notes
     cdef readonly DiskTasks promises
+    cdef readonly DiskTasks reads
     cdef readonly DiskTasks files
     cdef long long _vouching
     cdef Ready _held

@@ -71,8 +71,8 @@ class NodeCore:
         found = recovered(config, world, store)
         self.log = found.log
         self.notes = found.notes  # what was found and done at the start, a line each, for people
-        # For the files that promises rest on, and for all others: no vote waits behind those, which may take long.
-        self.promises, self.files = DiskTasks(world.make_task_thread()), DiskTasks(world.make_task_thread())
+        # For the files that promises rest on, for what is read for followers, and for all else, behind which neither is to wait.
+        self.promises, self.reads, self.files = [DiskTasks(world.make_task_thread()) for _ in range(3)]
         self._vouching = 0  # saves under way that promises rest on: until they are done the consensus gives out nothing
         self._held: Ready | None = None
         self._vote = found.vote_file
@@ -81,7 +81,7 @@ class NodeCore:
         self.machine, base = loaded(config, world, arena, store, found.snapshot)
         self._logged_members = LoggedMembers(base, self.log)
         self._members_file = members_file(config, world)
-        self.peer = peer_of(config, world, found, base, self.machine.applied_index, self.files)
+        self.peer = peer_of(config, world, found, base, self.machine.applied_index, self.reads)
         self._log_matching = LogMatching(self.peer, self.writer)
         self.rejoining = rejoining_of(config, world, found, base, SoundnessBeside(found.soundness_file, self._vouch))
         self.snapshots = Snapshots(store, arena, self.machine, self.writer, world.pace, world.start_snapshot, self.files)
@@ -106,7 +106,7 @@ class NodeCore:
             config.node_id, self.machine, arena, world.tree_bytes, world.disk, self.writer, store.directory
         )
         self._upkeep = Upkeep(
-            config, world, self.peer, self.machine, self.writer, store, self.snapshots, self.agreed_room, self.files
+            config, world, self.peer, self.machine, self.writer, store, self.snapshots, self.agreed_room, self.files, self.reads
         )
         self.worker_updates = WorkerUpdates(config, self.peer, self.machine, self.rejoining, self.writer, world.workers, now_ms)
         self._read_index = ReadIndex(config.node_id, self.peer, self.machine, world)
@@ -185,6 +185,8 @@ class NodeCore:
         self.proposing.advance(now_ms, wall_ms)
         if self.promises.is_busy:
             self.promises.take_done()
+        if self.reads.is_busy:
+            self.reads.take_done()
         if self.files.is_busy:
             self.files.take_done()
         has_ticked = now_ms >= self.next_tick_ms

@@ -174,7 +174,7 @@ class Engine:
         self._empty_pages = EmptyPages(region, arena)
         self._ticks = self._touch_ms = 0
         self._waiter.add(self._tells.fd, self._tells)
-        for waker in (self._workers.waker, self._core.writer.fd, self._core.promises.fd, self._core.files.fd):
+        for waker in (self._workers.waker, self._core.writer.fd, self._core.promises.fd, self._core.reads.fd, self._core.files.fd):
             self._waiter.add_waker(waker)
 
     def run(self) -> None:

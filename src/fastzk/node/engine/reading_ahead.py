@@ -33,9 +33,9 @@ class _Piece:
 class ReadingAhead:
     """One node's; it has something to do while that leads."""
 
-    def __init__(self, log: SegmentLog, files: DiskTasks) -> None:
+    def __init__(self, log: SegmentLog, reads: DiskTasks) -> None:
         self._log = log
-        self._files = files
+        self._reads = reads
         self._pieces: dict[int, _Piece] = {}  # the last one of each follower
 
     def is_at_hand(self, node_id: int, first_index: int, bytes_max: int, then: Callable[[], None]) -> bool:
@@ -60,7 +60,7 @@ class ReadingAhead:
             then()
 
         places = [(log.path(each.segment), each.offset, each.size) for each in stretches]
-        self._files.do(partial(_read, log.disk, places), has_ended)
+        self._reads.do(partial(_read, log.disk, places), has_ended)
         return False
 
 

@@ -2,10 +2,11 @@
 
 Rule: what is fetched is fetched to its end, however many newer ones there are by then: else a node that fetches slower than
 snapshots are taken would never get level.  So the leader keeps it, and the log behind it, as long as the fetch moves,
-and its own disk has room (snapshots.py).
+and its own disk has room (snapshots.py).  What is offered it keeps until the next offer: else it might be gone each time it is
+asked for.
 Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
 Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py), for one node after the other.
-That thread has other work, for which a slow disk takes long: so several pieces are read at a time, and those wait for it no more.
+That thread syncs nothing, but a slow disk takes long all the same: so several pieces are read at a time, and wait for it no more.
 Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
 
 from __future__ import annotations
@@ -66,12 +67,13 @@ class _Due(NamedTuple):
 class Sharing:
     """One node's; it has something to do while that leads."""
 
-    def __init__(self, store: SnapshotStore, send: Callable[[int, CareMessage], bool], files: DiskTasks) -> None:
+    def __init__(self, store: SnapshotStore, send: Callable[[int, CareMessage], bool], reads: DiskTasks) -> None:
         self._store = store
         self._send = send
-        self._files = files
+        self._reads = reads
         self._due: dict[int, _Due] = {}  # by node, in the order of their turns
         self._offered_ms: dict[int, int] = {}
+        self._offered: dict[int, int] = {}  # to those who are behind: the index of what was last, or is about to be
         self._fetches: dict[int, _Fetch] = {}
         # Until when a snapshot is not offered: for ever, if it is damaged.
         self._withheld_ms: dict[int, float] = {}
@@ -94,9 +96,11 @@ class Sharing:
             is_late = now_ms - fetch.moved_ms > limits.FETCH_IDLE_MS_MAX or now_ms - fetch.begin_ms > limits.FETCH_MS_MAX
             if is_late or fetch.index in removed:
                 del self._fetches[node_id]
+        if self._offered:
+            self._offered = {each: index for each, index in self._offered.items() if each in behind and index not in removed}
         for node_id in behind:
             if node_id not in self._due and (index := self._to_offer(node_id)):
-                self._due[node_id], self._offered_ms[node_id] = _Due(index), now_ms
+                self._due[node_id], self._offered_ms[node_id], self._offered[node_id] = _Due(index), now_ms, index
         self._go_on()
 
     def withheld(self) -> list[int]:
@@ -109,8 +113,8 @@ class Sharing:
             self._doubted.add(index)
 
     def fetched(self) -> list[int]:
-        """Indexes of the snapshots that are being fetched: those, and the log behind them, are to be kept."""
-        return sorted({fetch.index for fetch in self._fetches.values()})
+        """Indexes of the snapshots that are offered or being fetched: those, and the log behind them, are to be kept."""
+        return sorted({*self._offered.values(), *(fetch.index for fetch in self._fetches.values())})
 
     def on_message(self, sender: int, ask: Ask) -> None:
         """Somebody wants a piece, and no longer what he wanted before."""
@@ -130,7 +134,7 @@ class Sharing:
         """Nothing more is begun; the files are closed when the thread is done."""
         self._due.clear()
         self._doubted.clear()
-        self._files.do(partial(self._close_all_but, ()))
+        self._reads.do(partial(self._close_all_but, ()))
 
     def _to_offer(self, node_id: int) -> int:
         """The newest, unless the node has begun with another; 0: none, or not now."""
@@ -151,15 +155,15 @@ class Sharing:
             return
         if self._doubted:
             self._is_at_work = True
-            self._files.do(partial(self._close_all_but, self._uploads.keys() - self._doubted), self._end)
+            self._reads.do(partial(self._close_all_but, self._uploads.keys() - self._doubted), self._end)
             self._doubted.clear()
         elif self._due and self._shared < SHARE_BYTES:
             node_id, due = next(iter(self._due.items()))
             self._is_at_work = True
-            self._files.do(partial(self._read, due), partial(self._answer, node_id, due))
+            self._reads.do(partial(self._read, due), partial(self._answer, node_id, due))
         elif self._uploads and self._uploads.keys() - self.fetched():
             self._is_at_work = True
-            self._files.do(partial(self._close_all_but, self.fetched()), self._end)
+            self._reads.do(partial(self._close_all_but, self.fetched()), self._end)
 
     def _fetch_of(self, node_id: int, index: int) -> _Fetch | None:
         fetch = self._fetches.get(node_id)
@@ -193,6 +197,7 @@ class Sharing:
         if ask is None:
             if offer is not None:
                 self._send(node_id, offer)
+                self._offered_ms[node_id] = self._now_ms  # he has time to ask for it, however long it took to read
         elif data is not None:
             if fetch is not None:
                 fetch.offer, fetch.held, fetch.held_offset = offer, data, ask.offset

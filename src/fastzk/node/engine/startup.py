@@ -55,9 +55,9 @@ def loaded(config: NodeConfig, world: World, arena: Arena, store: SnapshotStore,
     return machine, Members.decode(meta.membership)
 
 
-def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, applied_index: int, files: DiskTasks) -> Peer:
+def peer_of(config: NodeConfig, world: World, found: Recovered, base: Members, applied_index: int, reads: DiskTasks) -> Peer:
     """This node's part in the agreement, as its disk has left it."""
-    ahead = ReadingAhead(found.log, files)
+    ahead = ReadingAhead(found.log, reads)
     peer: Peer = Peer(
         config.node_id,
         base.membership,

@@ -37,16 +37,17 @@ class Upkeep:
         snapshots: Snapshots,
         agreed_room: AgreedRoom,
         files: DiskTasks,
+        reads: DiskTasks,
     ) -> None:
         self._peer = peer
         self._machine = machine
         self._snapshots = snapshots
         self._agreed_room = agreed_room
-        self._files = files
+        self._files, self._reads = files, reads
         self._log_format = LogFormat(config, world, writer, files)
         self._log = writer.log
         self._missing_files = MissingFiles(str(config.data_dir), writer, snapshots, files)
-        self._sharing = Sharing(store, world.nodes.send, files)
+        self._sharing = Sharing(store, world.nodes.send, reads)
         self._fetching = Fetching(store, world.nodes.send, files)
         self._trees = Trees(config, world, machine, snapshots, files)
 
@@ -102,9 +103,10 @@ class Upkeep:
                 self._fetching.offered(sender, self._peer.epoch, message, self._machine.applied_index, now_ms)
 
     def close(self) -> None:
-        """Ends the thread for files, too: after those that give it last tasks, before what it may still be writing is closed."""
+        """Ends the threads, too: after those that give them last tasks, before what they may still be writing is closed."""
         self._missing_files.close()
         self._snapshots.close()
         self._sharing.close()
+        self._reads.close()
         self._files.close()
         self._fetching.close()
