@@ -16,21 +16,27 @@ from collections.abc import Callable
 
 Task = Callable[[], object]
 
+THREADS_ADVICE = "see how many processes and threads it may have (ulimit -u, TasksMax of systemd, a container's pids)"
+
 
 class DiskThread:
-    """It begins with the first task."""
+    """It begins at once, since later there may be no thread left to have; and anew with a task after close()."""
 
     def __init__(self) -> None:
         self.fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
         self._tasks: queue.SimpleQueue[Task | None] = queue.SimpleQueue()
         self._done: collections.deque[Exception | None] = collections.deque()
-        self._thread: threading.Thread | None = None
+        self._thread: threading.Thread | None = self._begin()
+
+    def _begin(self) -> threading.Thread:
+        thread = threading.Thread(target=self._run, name="disk", daemon=True)
+        thread.start()
+        return thread
 
     def submit(self, task: Task) -> None:
         """Has a task done after those before it; never waits."""
         if self._thread is None:
-            self._thread = threading.Thread(target=self._run, name="disk", daemon=True)
-            self._thread.start()
+            self._thread = self._begin()
         self._tasks.put(task)
 
     def take_done(self) -> list[Exception | None]:

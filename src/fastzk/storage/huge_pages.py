@@ -16,7 +16,7 @@ import logging
 import mmap
 import os
 import threading
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from errno import EAGAIN, EBUSY, EINVAL, ENOMEM
 from typing import TYPE_CHECKING
 
@@ -97,8 +97,7 @@ class HugePages:
             begin = max(self.ready, -(-end // HUGE_PAGE) * HUGE_PAGE)
             ready = min(end + PIECE, len(self._region)) // HUGE_PAGE * HUGE_PAGE
             if begin < ready:
-                self._thread = threading.Thread(target=self._make_ready, args=(begin, ready), name="huge-pages", daemon=True)
-                self._thread.start()
+                self._begin(self._make_ready, begin, ready)
             return
         if was_fast:
             return  # who gives memory back is to hear how much is ready
@@ -106,9 +105,13 @@ class HugePages:
         for part, (_, end) in enumerate(self._arena.filled()):
             begin = self._joined[part]
             if end - begin >= PIECE:
-                self._thread = threading.Thread(target=self._join, args=(part, begin, end), name="huge-pages", daemon=True)
-                self._thread.start()
+                self._begin(self._join, part, begin, end)
                 return
+
+    def _begin(self, work: Callable[..., None], *arguments: int) -> None:
+        self._thread = threading.Thread(target=work, args=arguments, name="huge-pages", daemon=True)
+        with contextlib.suppress(RuntimeError):  # no thread is left: small pages do as well, until the next look
+            self._thread.start()
 
     def _make_ready(self, begin: int, end: int) -> None:
         error = make_huge(self._region, begin, end)

@@ -9,6 +9,7 @@ Rule: it ends no process: what went wrong is in `error`, and the next snapshot i
 import threading
 import time
 
+from fastzk.storage.disk_thread import THREADS_ADVICE
 from fastzk.storage.snapshots import SnapshotJob
 
 
@@ -26,7 +27,12 @@ class SnapshotThread:
         self._thread = threading.Thread(target=self._run, name="snapshot", daemon=True)
 
     def start(self) -> None:
-        self._thread.start()
+        """Where there is no thread to be had it is done at once, and given up."""
+        try:
+            self._thread.start()
+        except RuntimeError:
+            self.error = RuntimeError(f"no thread can be started for it; {THREADS_ADVICE}")
+            self._is_done.set()
 
     @property
     def is_done(self) -> bool:
@@ -42,6 +48,8 @@ class SnapshotThread:
         assert self.is_done, "the arena is unpinned when the steps are over, not before"
         self.job.unpin()
         self._is_released.set()
+        if self._thread.ident is None:
+            self.job.free()
 
     def stop(self) -> None:
         """Asks for the snapshot to be given up; is_done comes soon after."""
@@ -49,7 +57,8 @@ class SnapshotThread:
 
     def join(self) -> None:
         """Waits for the thread to end; only after release()."""
-        self._thread.join()
+        if self._thread.ident is not None:
+            self._thread.join()
 
     def _run(self) -> None:
         first = time.monotonic()

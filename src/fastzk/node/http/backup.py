@@ -16,6 +16,7 @@ import os
 import subprocess
 import sys
 from collections.abc import AsyncGenerator
+from concurrent.futures import ThreadPoolExecutor
 from http import HTTPStatus
 from pathlib import Path
 from typing import IO
@@ -46,6 +47,7 @@ class Backups:
     def __init__(self, data_dir: str) -> None:
         self._data_dir = data_dir
         self._is_busy = False
+        self._reader: ThreadPoolExecutor | None = None
 
     async def answer(self, served_zxid: int = 0) -> Answer:
         """Makes one that has all up to there and sends it, with ZooKeeper's headers.  Raises BackupError."""
@@ -58,26 +60,42 @@ class Backups:
 
     async def _pieces(self, served_zxid: int) -> AsyncGenerator[bytes, None]:
         """The line with zxid and size, and then the backup."""
-        self._is_busy = True
         command = [sys.executable, "-P", "-m", __name__, self._data_dir, str(served_zxid)]
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        try:
+            reader = self._started_reader()
+            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        except (OSError, RuntimeError) as error:
+            why = f"no process can be started for a backup: {error}; see how many processes, threads and files a node may have"
+            raise BackupError(HTTPStatus.SERVICE_UNAVAILABLE, why) from error
+        self._is_busy = True
         assert process.stdout is not None
         assert process.stderr is not None
+        beside = asyncio.get_running_loop().run_in_executor
         try:
-            line = await asyncio.to_thread(process.stdout.readline)
+            line = await beside(reader, process.stdout.readline)
             if not line:
-                raise _error(await asyncio.to_thread(process.stderr.read))
+                raise _error(await beside(reader, process.stderr.read))
             yield line
-            while piece := await asyncio.to_thread(process.stdout.read, PIECE_BYTES):
+            while piece := await beside(reader, process.stdout.read, PIECE_BYTES):
                 yield piece
-            if await asyncio.to_thread(process.wait):
-                error = _error(await asyncio.to_thread(process.stderr.read))
-                logger.warning("a backup that was asked for by HTTP is not whole: %s", error)
-                raise ConnectionAbortedError(str(error))
+            if await beside(reader, process.wait):
+                failure = _error(await beside(reader, process.stderr.read))
+                logger.warning("a backup that was asked for by HTTP is not whole: %s", failure)
+                raise ConnectionAbortedError(str(failure))
         finally:
             process.kill()
-            await asyncio.to_thread(process.communicate)
-            self._is_busy = False
+            try:
+                await beside(reader, process.communicate)
+            finally:
+                self._is_busy = False
+
+    def _started_reader(self) -> ThreadPoolExecutor:
+        """The one thread that waits for such processes.  Raises RuntimeError where there is none to be had."""
+        if self._reader is None:
+            reader = ThreadPoolExecutor(1, "backup")
+            reader.submit(lambda: None)
+            self._reader = reader
+        return self._reader
 
 
 def _error(said: bytes) -> BackupError:

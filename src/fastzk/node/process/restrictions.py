@@ -6,11 +6,11 @@ import traceback
 
 from fastzk import limits
 from fastzk.node.process import log
+from fastzk.storage.disk_thread import THREADS_ADVICE
 
 # As in deploy/systemd/fastzk.service.
 _NEEDS = "SystemCallFilter=@system-service mincore and RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX"
 FILTER_ADVICE = f"where system calls are filtered (systemd, seccomp), a node needs {_NEEDS}"
-_THREADS_ADVICE = "see how many processes and threads it may have (ulimit -u, TasksMax of systemd, a container's pids)"
 
 
 def say_restriction(error: BaseException) -> int | None:
@@ -25,7 +25,7 @@ def say_restriction(error: BaseException) -> int | None:
     elif code == errno.EMFILE:
         status, advice = 1, "it has no file descriptor left: raise ulimit -n, or LimitNOFILE of systemd"
     elif (code == errno.EAGAIN and not is_of_file) or error.args == ("can't start new thread",):
-        status, advice = 1, _THREADS_ADVICE
+        status, advice = 1, THREADS_ADVICE
     else:
         return None
     asking = traceback.extract_tb(error.__traceback__)[-1]  # Python's own errors name no call
