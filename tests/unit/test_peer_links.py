@@ -14,7 +14,7 @@ import zmq
 
 from fastzk.config import Address
 from fastzk.transport._waiter import Waiter
-from fastzk.transport.dialer import Dialer
+from fastzk.transport.dialer import RETRY_S_MAX, Dialer
 from fastzk.transport.inbound import NAMED_S
 from fastzk.transport.lookup import Place
 from fastzk.transport.peer_links import STRANGERS_MAX
@@ -64,6 +64,27 @@ def test_a_node_that_is_back_is_called_as_soon_as_it_is_heard(pair: Pair, monkey
     assert pair.two.send(1, [b"back"])
     pair.until(lambda: pair.one.take_found() == [2])
     assert pair.one.send(2, [b"welcome"])
+
+
+def test_a_call_that_was_lost_is_made_anew_when_the_node_is_heard() -> None:
+    """After a cut a node heard its leader a second before it was heard, served meanwhile, and sent its clients away again."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as server, socket.create_connection(server.getsockname()):
+        dialer = Dialer(2, Address(*server.getsockname()), Waiter())
+        dialer.tend(10)  # no room in the server's queue: the kernel drops it
+        lost = dialer.connection
+        dialer.tend(10 + 2 * RETRY_S_MAX)
+        assert dialer.connection is lost
+        server.accept()[0].close()
+        dialer.hurry(is_inside_tls=False)
+        dialer.tend(10 + RETRY_S_MAX / 2)
+        assert dialer.connection is lost, "its answer may be on the way"
+        dialer.tend(10 + 2 * RETRY_S_MAX)
+        again = dialer.connection
+        assert (lost.fd, again.sent_bytes > 0) == (-1, True)
+        dialer.hurry(is_inside_tls=False)
+        dialer.tend(10 + 4 * RETRY_S_MAX)
+        assert dialer.connection is again, "it has got through, and only the greeting is slow"
+        dialer.close()
 
 
 def bare(pair: Pair) -> zmq.Socket[bytes]:

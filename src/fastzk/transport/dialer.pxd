@@ -20,6 +20,7 @@ cdef class Dialer:
     cdef str _told
     cdef double _called_s
     cdef double _due_s
+    cdef bint _is_there
     cdef double _replace_s
     cdef bint _is_clear
     cdef bint _is_clear_next

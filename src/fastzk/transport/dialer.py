@@ -7,7 +7,8 @@ Inside TLS, where the node has it.  Where it may also speak in the clear it does
 in the log; until that calls inside TLS.  A connection whose certificates are out of date ends when its successor is ready.
 
 Silence is the kernel's to notice (TCP_USER_TIMEOUT): nodes say each second that they are there, and who does not acknowledge that
-for LINK_SILENCE_MS_MAX is called anew.  TCP itself would try the old connection only after as long as a cut has lasted."""
+for LINK_SILENCE_MS_MAX is called anew.  TCP itself would try the old connection only after as long as a cut has lasted.
+Nor is a call waited for that was made during the cut, once the node has called itself: both ways are to be back together."""
 
 from __future__ import annotations
 
@@ -55,6 +56,7 @@ class Dialer:
         self._told = ""
         self._called_s = 0.0
         self._due_s = 0.0  # when to try again, or to give up what has not become a connection
+        self._is_there = False  # the node has called since we did
         self._replace_s = 0.0  # when another successor may be tried
         self._is_clear = False  # without TLS: the last one, and the next one, since TLS has failed and is not needed
         self._is_clear_next = False
@@ -78,6 +80,10 @@ class Dialer:
             if self._tell_clear_s and connection.certificate is not None:
                 self._tell_inside()
             self._replace(connection, now_s)
+        elif self._is_there and connection is not None and not connection.sent_bytes and now_s >= self._called_s + RETRY_S_MAX:
+            connection.close()  # TCP would say its first word again only after a second
+            self._due_s = now_s
+            self.connection = self._call(now_s)
         elif now_s < self._due_s:
             return
         elif connection is not None:
@@ -87,6 +93,7 @@ class Dialer:
 
     def hurry(self, *, is_inside_tls: bool) -> None:
         """The node has called: the next try is not put off.  If inside TLS, a connection in the clear is out of date."""
+        self._is_there = True
         if self.connection is None:
             self._due_s = 0.0
         elif is_inside_tls and self.connection.is_ready and self.connection.certificate is None:
@@ -220,6 +227,6 @@ class Dialer:
         )
         connection.node_id = self._node_id
         connection.credentials = credentials
-        self._called_s = now_s
+        self._called_s, self._is_there = now_s, False
         self._due_s = now_s + limits.LINK_CONNECT_MS_MAX / 1000
         return connection
