@@ -21,6 +21,7 @@ from support.chaos.disk_faults import SyncError, WriteError
 from support.chaos.lossy import ShimUnavailable, shim_path
 from support.chaos.nemesis import Clock, Fault, heal
 from support.chaos.run import Run
+from support.judging.verdict import Verdict
 
 pytestmark = [pytest.mark.process, pytest.mark.timeout(300)]
 
@@ -40,11 +41,12 @@ def chaos(disk: Path) -> Path:
     return disk / "chaos"
 
 
-def assert_kept(run: Run) -> None:
+def assert_kept(run: Run) -> Verdict:
     """The run kept every promise, and was one."""
     verdict = run.judge()
     assert verdict.is_passed, f"{run.home}\n{verdict}"
     assert run.crowd.writes > WRITES_BETWEEN
+    return verdict
 
 
 @pytest.mark.long
@@ -52,7 +54,7 @@ def test_twenty_kills_on_lossy_disks(chaos: Path) -> None:
     with Run(chaos, 11, "twenty kills", ["kill", "kill-leader", "kill-lossy", "kill-all"]) as run:
         run_cycles(run, {"kill": 7, "leader": 5, "lossy": 7, "all": 1})
         assert sum(node.kills for node in run.site.nodes) == 22
-        assert_kept(run)
+        assert assert_kept(run).counts["adds"] > 0
 
 
 def test_failing_syncs_and_writes_and_wrong_clocks(chaos: Path) -> None:

@@ -139,7 +139,7 @@ class NativeCaller(Caller):
             self._rest()
         while len(self._pending) < self.window and self.is_due(now_s):
             self.tally.asked += 1
-            request = self.chooser.next(now_s)
+            request = self.chooser.next(now_s, self._client._may_add)
             self._pending.append((request, self._ask(request)))
         if self._pending:
             self._pending[0][1].wait(self.wait_s(now_s) or 0.005)
@@ -184,6 +184,8 @@ class NativeCaller(Caller):
                 return client.get_children_async(request.path, watch)
             case OpCode.SYNC:
                 return client.sync_async(request.path)
+            case OpCode.ADD:
+                return client._add(request.path, request.amount)
             case OpCode.MULTI:
                 return self._ask_multi(request)
         raise AssertionError(f"the chooser asks for {request}")
@@ -210,7 +212,7 @@ class NativeCaller(Caller):
         if not is_read and error is None:
             self.tally.writes += 1
             self.tally.written_s = time.monotonic()
-        if isinstance(request, records.Multi | records.GetChildren | records.Sync):
+        if isinstance(request, records.Multi | records.GetChildren | records.Sync | records.Add):
             return
         version = -1
         if error is None and result.value is not None and not isinstance(request, records.Delete):

@@ -1,15 +1,15 @@
 """What a client of the workload asks next: drawn from a seed, on few keys that all fight for and on many.
 
     chooser = Chooser(Random(seed), "client-3")
-    request = chooser.next(now_s)                 a request of wire/records.py
+    request = chooser.next(now_s, may_add)        a request of wire/records.py
     chooser.learn(path, version)                  what a reply said; so that sets with a version can succeed
 
-Rules: every value that is written is written once in a run, so that a read tells which write it saw.  A hot key is asked for a
+Rules: every value but a counter's is written once in a run, so that a read tells which write it saw.  A hot key is asked for a
 few seconds and then never again: the search for a linear order wants few operations on a key.  It knows only what is done to one
 key alone, and reads right behind a sync: so a multi has keys of its own, and half of the reads such a sync.
 
 How it works: at every moment there are HOT_KEYS hot keys below /hot; their number grows with time.  The many keys are below
-/many, those of the multis below /pair, ephemeral and sequential znodes below /own and /line."""
+/many, those of the multis below /pair, ephemeral and sequential znodes below /own and /line.  Counters are among the many."""
 
 from random import Random
 
@@ -21,6 +21,8 @@ HOT_KEYS = 3
 HOT_S = 3.0  # how long a hot key is asked for
 MANY_KEYS = 400
 PAIR_KEYS = 20
+COUNTERS = 3
+ADD_SHARE = 0.1
 PARENTS = ("/own", "/line", "/hot", "/many", "/pair")
 READ_SHARE = 0.45
 SYNC_SHARE = 0.5  # of the reads
@@ -43,12 +45,14 @@ class Chooser:
             self._versions.clear()
         self._versions[path] = version
 
-    def next(self, now_s: float) -> records.Request:
-        """A request."""
+    def next(self, now_s: float, may_add: bool = False) -> records.Request:
+        """A request.  may_add: the server knows fastzk's own add."""
         self._count += 1
         if self._read_behind is not None:
             request, self._read_behind = self._read_behind, None
             return request
+        if may_add and self._random.random() < ADD_SHARE:
+            return self._count_on(f"/many/sum{self._random.randrange(COUNTERS)}")
         dice = self._random.random()
         if dice < 0.30:
             return self._on(self._hot(now_s))
@@ -87,6 +91,12 @@ class Chooser:
         if random.random() < 0.15:
             return records.Delete(path, self._version(path))
         return records.SetData(path, self._value(), self._version(path))
+
+    def _count_on(self, path: str) -> records.Request:
+        """Mostly an add."""
+        if self._versions.get(path, -1) < 0:
+            return records.Create(path, b"0", OPEN_ACL_UNSAFE, CreateMode.PERSISTENT)
+        return self._read(path) if self._random.random() < 0.2 else records.Add(path, self._random.randrange(-20, 100))
 
     def _read(self, path: str) -> records.Request:
         is_watching = self._random.random() < 0.2

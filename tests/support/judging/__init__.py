@@ -45,6 +45,7 @@ def judge(history: History, *, has_wgl: bool = True) -> Verdict:
         "requests": len(history.requests),
         "answered": sum(request.returned_ns is not None for request in history.requests),
         "entries": len(case.log),
+        "adds": sum(request.op == OpCode.ADD and request.err == 0 for request in done.answers.values()),
         "events": len(history.events),
         "connections": len(history.connections),
         "sessions": len(case.lives),

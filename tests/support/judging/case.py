@@ -17,7 +17,7 @@ from support.model_rules import Id
 WRITES = frozenset(
     (
         OpCode.CREATE, OpCode.CREATE2, OpCode.CREATE_CONTAINER, OpCode.CREATE_TTL, OpCode.DELETE, OpCode.SET_DATA, OpCode.SET_ACL,
-        OpCode.MULTI, OpCode.RECONFIG, OpCode.CLOSE_SESSION,
+        OpCode.MULTI, OpCode.ADD, OpCode.RECONFIG, OpCode.CLOSE_SESSION,
     )
 )  # fmt: skip
 READS = READ_OPS - {OpCode.WHO_AM_I}

@@ -6,7 +6,7 @@ a znode is a register with a version, which is made, removed, set and read.
 Rule: reads of a session are ordered and may be old, so of the reads only those count that were sent right behind a sync of their
 connection: such a read takes effect between the asking of the sync and its own answer.
 Rule: an unknown write takes effect at any time from its asking on, or never.
-Rule: a znode whose changes come from elsewhere too (multi, ephemerals, sequential names, containers, TTL, ACLs) is left out.
+Rule: a znode whose changes come from elsewhere too (multi, ephemerals, sequential names, containers, TTL, ACLs, adds) is left out.
 Rule: what the budget does not suffice for is listed as undecided: not passed, not violated.
 
 How it works: a configuration is which operations were done, and the state then.  From each, any operation may be next that was
@@ -247,7 +247,7 @@ def note_write(
             if isinstance(asked, Create):
                 prefixes.add(asked.path or b"")
         return
-    if op not in (*CREATES, OpCode.DELETE, OpCode.SET_DATA, OpCode.SET_ACL):
+    if op not in (*CREATES, OpCode.DELETE, OpCode.SET_DATA, OpCode.SET_ACL, OpCode.ADD):
         return
     path = reader.string() or b""
     data: bytes | None = None
@@ -259,7 +259,7 @@ def note_write(
             if flags in (2, 3, 6):
                 prefixes.add(path)
             return
-    elif op == OpCode.SET_ACL:
+    elif op in (OpCode.SET_ACL, OpCode.ADD):
         left_out.add(path)
         return
     else:
