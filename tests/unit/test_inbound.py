@@ -106,3 +106,15 @@ def test_an_old_log_keeps_out_the_new_directory_no_longer_than_it_is_old() -> No
     inbound.replace(UID, 8)
     assert inbound.on_message(8, 6, 3, 5.1) is Heard.BEHIND_A_HOLE
     assert inbound.on_message(UID, 5, 2, 8.0) is Heard.STRANGER
+
+
+def test_whom_the_log_names_is_no_echo_after_the_last_words_of_the_former_one() -> None:
+    """It was let in after its pause, and not heard for two seconds all the same, in which two elections failed."""
+    inbound = Inbound(named=8)
+    assert inbound.on_message(8, 6, 1, 1.0) is Heard.NEXT
+    inbound.close()
+    assert inbound.on_message(UID, 5, 9, 1.1) is Heard.NEXT
+    assert inbound.on_message(8, 6, 2, 1.2) is Heard.STRANGER
+    assert inbound.on_message(8, 6, 3, 1.2 + inbound.pause_s(8)) is Heard.BEHIND_A_HOLE
+    assert inbound.on_message(8, 6, 4, 1.8) is Heard.NEXT
+    assert inbound.on_message(UID, 5, 10, 1.9) is Heard.STRANGER

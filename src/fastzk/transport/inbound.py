@@ -73,18 +73,19 @@ class Inbound:
 
     def on_message(self, uid: int, incarnation: int, sequence: int, now_s: float) -> Heard:
         """Judges the head of a message."""
+        is_due = False  # the log's own directory takes the place of another, whose process is nobody to give way to
         if self.uid and uid != self.uid:
             is_successor = uid != 0 and (uid == self._successor or (self.uid, uid) == self._succession)
             is_free = is_successor or now_s - self.heard_s >= self.pause_s(uid)
             # Not even at once after a farewell: what is taken in at one time is of one directory (peer_links.py).
             if not is_free or now_s == self._taken_s:
                 return STRANGER
-            self._successor = 0
+            self._successor, is_due = 0, uid != 0 and uid == self.named
         self.uid, self.heard_s = uid, now_s
         is_back = False
         if incarnation != self._incarnation:
             is_back = incarnation in self._retired
-            if is_back and now_s - self._taken_s < HEARD_S:
+            if is_back and not is_due and now_s - self._taken_s < HEARD_S:
                 return ECHO
             self._retired = [each for each in self._retired if each != incarnation][1 - RETIRED_MAX :]
             if self._incarnation:
