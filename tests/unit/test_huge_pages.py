@@ -4,6 +4,8 @@ Method: a tree of some 50 MB that a machine goes on changing, seen through a sec
 
 import os
 import struct
+from collections.abc import Iterator
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -14,7 +16,7 @@ from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import digest, format_tree
 from fastzk.storage._pages import address
 from fastzk.storage.empty_pages import EmptyPages
-from fastzk.storage.huge_pages import PIECE, HugePages, prepare, preparing
+from fastzk.storage.huge_pages import HOLD_S, PIECE, HugePages, prepare, preparing
 from fastzk.storage.shm import HUGE_PAGE, create_shared, map_aligned, reopen_read_only
 from fastzk.testing.ensemble import wait_for
 
@@ -59,6 +61,16 @@ def huge_kib() -> int:
     return next(int(line.split()[1]) for line in lines if line.startswith("ShmemPmdMapped:"))
 
 
+def look(pages: HugePages) -> None:
+    pages.tend()
+    wait_for(lambda: not pages.is_busy, 10, "the thread of the pages")
+
+
+def join_all(pages: HugePages) -> None:
+    for _ in range(2 * ZNODES * VALUE_BYTES // HUGE_PAGE):
+        look(pages)
+
+
 def test_a_tree_in_use_gets_huge_pages_and_stays_as_it_is() -> None:
     fd = create_shared("test", SIZE + HUGE_PAGE)
     region = map_aligned(fd, SIZE, is_writable=True)
@@ -70,11 +82,12 @@ def test_a_tree_in_use_gets_huge_pages_and_stays_as_it_is() -> None:
         for number in range(ZNODES):
             tree.write(CREATE, number, number)
         pages, before = HugePages(region, tree.arena), huge_kib()
-        pages.tend()
         number = 0
-        while pages.is_busy:
-            tree.write(SET_DATA, number % ZNODES, number)
-            number += 1
+        for _ in range(ZNODES * VALUE_BYTES // HUGE_PAGE):
+            pages.tend()
+            while pages.is_busy:
+                tree.write(SET_DATA, number % ZNODES, number)
+                number += 1
         assert digest(Arena.open(seen)) == digest(tree.arena)
         if pages.is_refused:
             pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
@@ -101,8 +114,7 @@ def test_what_was_given_back_is_neither_taken_again_nor_taken_for_a_kernel_that_
             empty.tend()
         taken, before = os.fstat(fd).st_blocks * 512, huge_kib()
         assert taken < tree.arena.used - PIECE // 2
-        pages.tend()
-        wait_for(lambda: not pages.is_busy, 10, "the pages to be joined")
+        join_all(pages)
         assert os.fstat(fd).st_blocks * 512 < taken + PIECE // 4
         is_huge, before = huge_kib() > before, huge_kib()
         prepare(region, SIZE - PIECE, SIZE)
@@ -169,3 +181,35 @@ def test_a_tree_that_grows_fast_finds_its_next_pages_ready_and_gives_them_back_w
         assert digest(tree.arena) != copy
     finally:
         os.close(fd)
+
+
+@pytest.fixture
+def region() -> Iterator[memoryview]:
+    """For an arena, where the kernel makes huge pages of it."""
+    fd = create_shared("test", SIZE + HUGE_PAGE)
+    try:
+        mapped, before = map_aligned(fd, SIZE, is_writable=True), huge_kib()
+        prepare(mapped, SIZE - HUGE_PAGE, SIZE)
+        if huge_kib() == before:
+            pytest.skip("SKIPPED: this kernel makes no huge pages of shared memory when asked; run on Linux 6.1 or newer")
+        yield mapped
+    finally:
+        os.close(fd)
+
+
+def huge_bytes(region: memoryview) -> int:
+    """Of this mapping alone: the collector takes others away at any time."""
+    lines = Path("/proc/self/smaps").read_text().partition(f"\n{address(region):x}-")[2].splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("ShmemPmdMapped:")) << 10
+
+
+@pytest.mark.parametrize(("page_s", "at_a_look"), [(0.3 * HOLD_S, 4), (2 * HOLD_S, 1)], ids=["quick", "slow"])
+def test_few_pages_are_joined_at_a_look_and_in_the_end_all_whole_pieces(region: memoryview, page_s: float, at_a_look: int) -> None:
+    tree = Tree(region)
+    for number in range(ZNODES):
+        tree.write(CREATE, number, number)
+    pages, before = HugePages(region, tree.arena, count(0, page_s).__next__), huge_bytes(region)
+    look(pages)
+    assert huge_bytes(region) - before == at_a_look * HUGE_PAGE
+    join_all(pages)
+    assert huge_bytes(region) - before == (tree.arena.used - tree.arena.heap_offset) // PIECE * PIECE

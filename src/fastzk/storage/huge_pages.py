@@ -6,6 +6,7 @@ took a tenth of the nodes' time under a load of creates, in a virtual machine.
 The kernel does that for whoever asks (MADV_COLLAPSE, Linux 6.1), where its own automatic for shared memory is off, as it is by
 default.
 
+Rule: pages are joined a few at each look, however many wait: the thread has the engine's core.
 Rule: it is a matter of speed only.  A kernel that refuses is not asked again.
 Rule: a page of which more than half was given back (empty_pages.py) is not joined: that would take its memory again."""
 
@@ -16,6 +17,7 @@ import logging
 import mmap
 import os
 import threading
+import time
 from collections.abc import Callable, Collection, Iterator
 from errno import EAGAIN, EBUSY, EINVAL, ENOMEM
 from typing import TYPE_CHECKING
@@ -27,17 +29,25 @@ from fastzk.storage.shm import HUGE_PAGE
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-# Bytes that are joined at a time.  Trees that are smaller are found without: a processor knows the places of some 2,000 pages.
+# Only whole pieces are joined.  Trees that are smaller are found without: a processor knows the places of some 2,000 pages.
 PIECE = 16 << 20
 # A tree that has grown so much since the last look grows fast: some 5 MB a second.
 FAST = 1 << 20
+# After so much processor time no further page is joined until the next look.  One takes 0.8 ms, and 6 where a host must first find
+# the memory; one at each look is still twice what a tree needs that does not grow fast.
+HOLD_S = 0.002
 
 logger = logging.getLogger("fastzk.engine")
 
 
+def _page_from(at: int) -> int:
+    """Where the first huge page begins that has nothing before this place."""
+    return -(-at // HUGE_PAGE) * HUGE_PAGE
+
+
 def prepare(region: Buffer, begin: int, end: int) -> None:
     """Gives [begin, end) of an arena, all zeros still and about to be filled, huge pages at once: each spares 512 faults."""
-    begin, end = -(-begin // HUGE_PAGE) * HUGE_PAGE, end // HUGE_PAGE * HUGE_PAGE
+    begin, end = _page_from(begin), end // HUGE_PAGE * HUGE_PAGE
     if begin < end:
         make_huge(region, begin, end)
 
@@ -67,13 +77,16 @@ def _prepare_on(cores: Collection[int], region: Buffer, begin: int, end: int) ->
 
 
 class HugePages:
-    """Those of one arena, which lies at `region` (storage/shm.py: map_aligned)."""
+    """Those of one arena, which lies at `region` (storage/shm.py: map_aligned).
 
-    def __init__(self, region: memoryview, arena: Arena) -> None:
+    cpu_s: the processor time of the thread that calls it."""
+
+    def __init__(self, region: memoryview, arena: Arena, cpu_s: Callable[[], float] = time.thread_time) -> None:
+        self._cpu_s = cpu_s
         self._region = region
         self._arena = arena
         # Up to where each part of the arena has been joined.
-        self._joined = [-(-begin // HUGE_PAGE) * HUGE_PAGE for begin, _ in arena.filled()]
+        self._joined = [_page_from(begin) for begin, _ in arena.filled()]
         self._thread: threading.Thread | None = None
         # Where the heap ended at the last look; up to where pages are ready, 0 when none are wanted.
         self._seen = arena.used
@@ -94,7 +107,7 @@ class HugePages:
         end = self._arena.used
         was_fast, self._is_fast, self._seen = self._is_fast, end - self._seen >= FAST, end
         if self._is_fast:
-            begin = max(self.ready, -(-end // HUGE_PAGE) * HUGE_PAGE)
+            begin = max(self.ready, _page_from(end))
             ready = min(end + PIECE, len(self._region)) // HUGE_PAGE * HUGE_PAGE
             if begin < ready:
                 self._begin(self._make_ready, begin, ready)
@@ -102,9 +115,9 @@ class HugePages:
         if was_fast:
             return  # who gives memory back is to hear how much is ready
         self.ready = 0
-        for part, (_, end) in enumerate(self._arena.filled()):
-            begin = self._joined[part]
-            if end - begin >= PIECE:
+        for part, (first, last) in enumerate(self._arena.filled()):
+            begin, end = self._joined[part], last - (last - _page_from(first)) % PIECE
+            if begin < end:
                 self._begin(self._join, part, begin, end)
                 return
 
@@ -130,12 +143,13 @@ class HugePages:
             )
 
     def _join(self, part: int, begin: int, end: int) -> None:
-        while end - begin >= PIECE:
-            for at in range(begin, begin + PIECE, HUGE_PAGE):
-                if resident(self._region[at : at + HUGE_PAGE]) * mmap.PAGESIZE >= HUGE_PAGE // 2:
-                    error = join(self._region, at, at + HUGE_PAGE)
-                    self._hear(error)
-                    if error:
-                        return
-            begin += PIECE
-            self._joined[part] = begin
+        until_s = self._cpu_s() + HOLD_S
+        for at in range(begin, end, HUGE_PAGE):
+            if resident(self._region[at : at + HUGE_PAGE]) * mmap.PAGESIZE >= HUGE_PAGE // 2:
+                error = join(self._region, at, at + HUGE_PAGE)
+                self._hear(error)
+                if error:
+                    return
+            self._joined[part] = at + HUGE_PAGE
+            if self._cpu_s() > until_s:
+                return
