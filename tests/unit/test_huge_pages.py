@@ -206,7 +206,7 @@ def huge_bytes(region: memoryview) -> int:
 @pytest.mark.parametrize(("page_s", "at_a_look"), [(0.3 * HOLD_S, 4), (2 * HOLD_S, 1)], ids=["quick", "slow"])
 def test_few_pages_are_joined_at_a_look_and_in_the_end_all_whole_pieces(region: memoryview, page_s: float, at_a_look: int) -> None:
     tree = Tree(region)
-    for number in range(ZNODES):
+    for number in range(5 * PIECE // 2 // VALUE_BYTES):
         tree.write(CREATE, number, number)
     pages, before = HugePages(region, tree.arena, count(0, page_s).__next__), huge_bytes(region)
     look(pages)
