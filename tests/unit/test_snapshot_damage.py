@@ -183,8 +183,8 @@ def test_an_end_of_other_chunks_is_found(arena: Arena, snapshot: tuple[int, byte
 # Nonsense under right checksums.
 
 
-def load(state: object, payloads: list[bytes]) -> Arena:
-    loaded = new_arena(SIZE)
+def load(state: object, payloads: list[bytes], size: int = SIZE) -> Arena:
+    loaded = new_arena(size)
     loader = SnapshotLoader(loaded, state)  # type: ignore[arg-type]
     for payload in payloads:
         loader.add_chunk(payload)
@@ -230,6 +230,22 @@ def test_a_path_twice_is_refused_though_all_sums_are_right() -> None:
         load(state, [payload])
     with pytest.raises(RecordDamaged, match="there already"):
         load(state, [record for _, record in records(payload)])
+
+
+@pytest.mark.parametrize("chunk_bytes", [CHUNK_BYTES, 1 << 20])
+def test_a_path_twice_is_refused_wherever_it_stands_among_many(chunk_bytes: int) -> None:
+    """Among so many some hundred look like another at first, and are looked at in several groups."""
+    many, random = new_arena(), Random(7)
+    format_tree(many)
+    names = [b"n%08xn" % random.getrandbits(32) for _ in range(3000)]
+    for name in names:
+        tree.create(many, b"/" + name, b"", OPEN, 0, 0, 5, 5)
+    chunks, state = encode(many, chunk_bytes), state_of(many)
+    assert contents(load(state, chunks, many.capacity)) == contents(many)
+    for name in names[1::29]:
+        other = random.choice(names[: names.index(name)])
+        with pytest.raises(RecordDamaged, match="there already"):
+            load(state, [chunk.replace(name, other) for chunk in chunks], many.capacity)
 
 
 def test_random_bytes_are_no_records(arena: Arena) -> None:

@@ -2,6 +2,7 @@
 
 from fastzk._core.memory.arena cimport Arena, arena_t
 from fastzk._core.memory.layout cimport buffer_t, ref_t, session_t, znode_t
+from fastzk._core.snapshot.load_index cimport filling_t
 from fastzk._core.snapshot.record_reader cimport reader_t
 from fastzk._core.snapshot.records cimport changed_part_t, parent_part_t, session_record_t, znode_record_t
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
@@ -23,12 +24,6 @@ ctypedef struct list_t:         # a session's ephemerals
     uint32_t count              # as its record says
 
 
-# A znode that is made, and where it belongs in the index.
-ctypedef struct fresh_t:
-    ref_t ref
-    uint32_t bucket
-
-
 cdef class SnapshotLoader:
     cdef Arena _arena
     cdef arena_t *a
@@ -42,7 +37,7 @@ cdef class SnapshotLoader:
     cdef buffer_t lists         # list_t, oldest session first
     cdef buffer_t ephemerals    # ref_t by number; 0 once it stands in its list
     cdef buffer_t frames        # frame_t, from the root down
-    cdef buffer_t fresh         # fresh_t: znodes of this chunk, not in the index yet
+    cdef filling_t filling      # of the index
     cdef size_t list_place      # of the session whose list is being loaded
     cdef uint32_t list_count    # how many of it are
     cdef ref_t list_last        # the last of these
@@ -60,7 +55,6 @@ cdef class SnapshotLoader:
     cdef const char *fill_znode(self, ref_t ref, znode_t *znode, uint32_t child_count, const char *data) noexcept nogil
     cdef bint new_children(self, ref_t ref, znode_t *znode, uint32_t count) noexcept nogil
     cdef frame_t *top_frame(self) noexcept nogil
-    cdef const char *index_fresh(self) noexcept nogil
     cdef const char *ephemerals_record(self, reader_t *r) noexcept nogil
     cdef const char *list_next(self, uint32_t number) noexcept nogil
     cdef const char *past(self, reader_t *r) noexcept nogil

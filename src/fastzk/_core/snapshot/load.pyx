@@ -4,7 +4,7 @@
 
 Theory of operation.  A znode's record says how many children it has, and its children follow it, so the parent of a record is
 the innermost znode that still lacks one.  How large the index and each child list will be is known before they are filled.  A
-chunk's znodes are made first and put into the index afterwards, so that their buckets and chains can be fetched many at a time.
+chunk's znodes are made first and put into the index afterwards (load_index.pxd), so that many buckets are fetched at a time.
 
 Rule: nothing is believed.  Whatever the bytes say, the answer is an arena that is exactly what `state` says, or RecordDamaged.
 Rule: after an exception the arena is good for nothing, and may only be thrown away; it has no root, so nobody takes it
@@ -14,11 +14,11 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from fastzk._core.tree.acl_table cimport acl_intern
 from fastzk._core.memory.allocator cimport arena_alloc, arena_block_size
 from fastzk._core.memory.arena cimport (
-    Arena, arena_change, arena_change_bucket, arena_change_header, arena_own, arena_t,
-    arena_use_reserve, arena_write_begin, arena_write_end, highest_bit, prefetch)
+    Arena, arena_change, arena_change_header, arena_own, arena_t, arena_use_reserve, arena_write_begin, arena_write_end,
+    highest_bit)
 from fastzk._core.tree.digest cimport digest_put
 from fastzk._core.memory.layout cimport (
-    NULL_DATA, RESULTS_MAX, RULES_KNOWN, acl_t, arena_header_t, buffer_append, buffer_clear, buffer_free,
+    NULL_DATA, RESULTS_MAX, RULES_KNOWN, acl_t, arena_header_t, buffer_append, buffer_free,
     child_list_t, ref_t, results_t, session_t, znode_t)
 from fastzk._core.apply.late_entries cimport (
     ENDED_MAX,
@@ -41,9 +41,8 @@ from fastzk._core.snapshot.records cimport (
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
-from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
-from fastzk._core.tree.znode cimport (
-    ACL_HEAD, LIST_HEAD, ZNODE_HEAD, bucket_of, index_hash, is_session_id, names_begin, path_hash, tag_of)
+from fastzk._core.snapshot.load_index cimport filling_add, filling_begin, filling_free, filling_insert
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin, path_hash
 from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
@@ -89,7 +88,7 @@ cdef class SnapshotLoader:
         buffer_free(&self.lists)
         buffer_free(&self.ephemerals)
         buffer_free(&self.frames)
-        buffer_free(&self.fresh)
+        filling_free(&self.filling)
 
     cdef int set_index(self) except -1:
         """Gives the index the size it has when so many znodes are inserted one by one."""
@@ -100,6 +99,7 @@ cdef class SnapshotLoader:
         header.index_level = highest_bit(buckets)
         header.index_split = buckets - (<uint64_t>1 << header.index_level)
         arena_write_end(self.a, 0, 0, 0)
+        filling_begin(&self.filling, buckets)
         return 0
 
     def room(self) -> list[tuple[int, int]]:
@@ -124,8 +124,8 @@ cdef class SnapshotLoader:
             while r.at < r.end and reason is NULL:
                 record = r.at
                 reason = self.record(&r)
-            if reason is NULL:
-                reason = self.index_fresh()
+            if reason is NULL and not filling_insert(&self.filling, self.a):
+                reason = b"in this chunk, a znode that is there already"
             arena_write_end(self.a, 0, 0, 0)
         if reason == ARENA_IS_FULL:
             raise MemoryError("the arena is too small for the snapshot")
@@ -405,8 +405,6 @@ cdef class SnapshotLoader:
         """The rest: data, child list, owner, the counters; the index comes with the chunk's end."""
         cdef arena_t *a = self.a
         cdef arena_header_t *header = arena_change_header(a)
-        cdef uint32_t hash = index_hash(znode.path, znode.path_size)
-        cdef fresh_t fresh
         if not data_store(a, data, znode.data_size, &znode.data):
             return ARENA_IS_FULL
         if znode.data:
@@ -424,10 +422,7 @@ cdef class SnapshotLoader:
         header.znode_count += 1
         self.made += 1
         digest_put(a, znode, path_hash(znode.path, znode.path_size), True)
-        znode.hash_tag = tag_of(hash)
-        fresh.ref = ref
-        fresh.bucket = <uint32_t>bucket_of(header.index_level, header.index_split, hash)
-        buffer_append(&self.fresh, &fresh, sizeof(fresh))
+        filling_add(&self.filling, a, ref, znode)
         return NULL
 
     cdef bint new_children(self, ref_t ref, znode_t *znode, uint32_t count) noexcept nogil:
@@ -454,40 +449,6 @@ cdef class SnapshotLoader:
             if top.place < top.count:
                 return top
             self.frames.size -= sizeof(frame_t)
-        return NULL
-
-    cdef const char *index_fresh(self) noexcept nogil:
-        """Puts the chunk's znodes into the index."""
-        cdef arena_t *a = self.a
-        cdef const ref_t *index = <const ref_t *>(a.base + a.index_offset)
-        cdef const fresh_t *fresh = <const fresh_t *>self.fresh.data
-        cdef size_t count = self.fresh.size // sizeof(fresh_t)
-        cdef ref_t *bucket
-        cdef znode_t *znode
-        cdef znode_t *other
-        cdef ref_t firsts[CHAINS_MAX]
-        cdef size_t i, k, ahead
-        cdef ref_t ref
-        for i in range(count):
-            if i % CHAINS_MAX == 0:
-                ahead = min(count - i, <size_t>CHAINS_MAX)
-                for k in range(ahead):
-                    firsts[k] = index[fresh[i + k].bucket]
-                ahead_chains(a, firsts, ahead)
-            if i + CHAINS_MAX < count:
-                prefetch(index + fresh[i + CHAINS_MAX].bucket)
-            znode = <znode_t *>arena_change(a, fresh[i].ref, ZNODE_HEAD)
-            bucket = arena_change_bucket(a, fresh[i].bucket)
-            ref = bucket[0]
-            while ref:
-                other = <znode_t *>arena_own(a, ref)
-                if (other.hash_tag == znode.hash_tag and other.path_size == znode.path_size
-                        and memcmp(other.path, znode.path, znode.path_size) == 0):
-                    return b"in this chunk, a znode that is there already"
-                ref = other.hash_next
-            znode.hash_next = bucket[0]
-            bucket[0] = fresh[i].ref
-        buffer_clear(&self.fresh)
         return NULL
 
     # The lists of ephemerals.
