@@ -286,6 +286,7 @@ class Host:
         most = self.world.draw.segment_bytes_max
         self._appender = WatchedAppender(log.disk, log.directory, segment, log.offset, size, replace(log.end), most)
         self._appender.zeros_ahead = 4096
+        self._appender.on_block = self.world.logs
         self._appender.on_cut = lambda: self.world.count("log cut")
         return self._appender
 

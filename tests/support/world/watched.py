@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from fastzk.node.engine.core import NodeCore
-from fastzk.raft.messages import Range
+from fastzk.raft.messages import Payload, Range
 from support.appender import SimulatedAppender
 
 
@@ -18,9 +18,15 @@ class WatchedCore(NodeCore):
 
 
 class WatchedAppender(SimulatedAppender):
-    """The log thread's twin; says when it is told to cut."""
+    """The log thread's twin; says what it is given, and when it is told to cut."""
 
+    on_block: Callable[[Payload], None]
     on_cut: Callable[[], None]
+
+    def append(self, payloads: Sequence[Payload]) -> None:
+        super().append(payloads)
+        for payload in payloads:
+            self.on_block(payload)
 
     def cut(self, removed: Sequence[int], target: int, target_offset: int, end: tuple[int, int, int, int]) -> None:
         super().cut(removed, target, target_offset, end)

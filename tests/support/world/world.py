@@ -20,11 +20,12 @@ from collections.abc import Callable
 from random import Random
 
 from fastzk import limits
+from fastzk._core.apply.blocks import check
 from fastzk._core.apply.machine import Machine
 from fastzk._core.tree.reads import answer
 from fastzk.node.engine import fetching
 from fastzk.raft.membership import Membership
-from fastzk.raft.messages import AppendReply, Range, Synced
+from fastzk.raft.messages import AppendReply, Payload, Range, Synced
 from fastzk.state.log_clock import STEADY_MS
 from support.checkers import ensure
 from support.events import EventHeap, Trace
@@ -108,6 +109,8 @@ class Simulation:
         self.parted_us = 0
         # Wall clocks that are wrong by years, and when the last one was put right.
         self.clocks_wrong = self.clocks_right_us = 0
+        # When each block was first given to a log, by its checksum: a quorum may have it much later.
+        self._made_us: dict[int, int] = {}
         # First zxid of each block, and when it was applied first.
         self._news_zxids: list[int] = []
         self._news_us: list[int] = []
@@ -380,6 +383,10 @@ class Simulation:
         self.vigil.new_leader(host)
         self.nemesis.new_leader(host)
 
+    def logs(self, block: Payload) -> None:
+        """A node gives a block to its log thread."""
+        self._made_us.setdefault(check(block).checksum, self.heap.now_us)
+
     def applied(self, host: Host, batch: Range, machine: Machine) -> None:
         """A node has applied a block."""
         counter = self.judge.last_zxid & 0xFFFFFFFF
@@ -391,7 +398,7 @@ class Simulation:
             )
             self._news_zxids.append(batch.first_zxid)
             self._news_us.append(self.heap.now_us)
-            self._check_time()
+            self._check_time(self._made_us[check(batch.payload).checksum])
             self._check_durable(host, batch)
             if self.judge.expired:
                 self._check_expiries()
@@ -430,8 +437,8 @@ class Simulation:
         if self.draw.reconfig and host.core is not None and host.core.is_leader:
             self._quorums.led(host.core.peer.membership_index, host.core.peer.membership)
 
-    def _check_time(self) -> None:
-        """The log's time is right again soon after the clocks are."""
+    def _check_time(self, made_us: int) -> None:
+        """The log's time is right again soon after the clocks are: the newest block's, as of when it was made."""
         are_right = not (self.clocks_wrong or self.draw.wall_step or self.draw.drift)
         if not are_right or not self.clocks_right_us:
             return
@@ -440,8 +447,8 @@ class Simulation:
             self._alone_us = now_us
         # Who has nobody to ask believes his own clock once it has gone evenly for long, while he leads.
         due_us = min(max(self.clocks_right_us, self._alone_us), max(self.clocks_right_us, self._led_us) + STEADY_MS * 1000)
-        if now_us - due_us > TIME_US:
-            off_ms = self.judge.last_time_ms - self.hosts[1].wall_ms()
+        if made_us - due_us > TIME_US:
+            off_ms = self.judge.last_time_ms - self.hosts[1].wall_ms() + (now_us - made_us) // 1000
             ensure(off_ms <= TIME_MS_MAX, "C17", f"the log's time is {off_ms} ms ahead, and all clocks have been right for long")
 
     def check_age(self, host: Host, zxid: int) -> None:
