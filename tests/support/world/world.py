@@ -126,14 +126,18 @@ class Simulation:
         self.is_quiet = False
         # Little can happen in it: the safety phase ended by its time, with fewer events than were asked for.
         self.is_out_of_time = False
-        self.clients = [Client(self, number) for number in range(1, self.draw.clients + 1)]
-        for number in range(self.draw.readers):
-            self.clients.append(Client(self, 200 + number))
-            self.clients[-1].reads = 1.0
-        if self.draw.reconfig:
-            self.clients.append(Admin(self, 100))
+        self.clients = self._make_clients()
         self.nemesis = Nemesis(self)
         self.vigil = Vigil(self)
+
+    def _make_clients(self) -> list[Client]:
+        clients = [Client(self, number) for number in range(1, self.draw.clients + 1)]
+        for number in range(self.draw.readers):
+            clients.append(Client(self, 200 + number))
+            clients[-1].reads = 1.0
+        if self.draw.reconfig:
+            clients.append(Admin(self, 100))
+        return clients
 
     # --- the run
 
