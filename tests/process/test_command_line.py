@@ -238,6 +238,32 @@ def test_changes_are_told_by_the_next_session_too(client: Client) -> None:
         watching.send_signal(signal.SIGSTOP)
         wait_for(lambda: client.exists("/mine") is None, WAIT_S, "the session to end")
         watching.send_signal(signal.SIGCONT)
+        assert "EXPIRED_SESSION /a" in (watching.stdout.readline() or pytest.fail(watching.stderr.read()))
+        client.create("/a")
+        assert "CREATED /a" in watching.stdout.readline()
+        assert watching.wait(WAIT_S) == 0
+
+
+def test_changes_are_told_though_no_new_session_is_to_be_had_for_long(node: Ensemble, client: Client) -> None:
+    """His second connection tells that his session is over; all later ones are cut, for longer than a call waits."""
+    native, is_open, pipe = node.node(1).native, False, subprocess.PIPE
+    with ExitStack() as stack:
+        gate = stack.enter_context(FrameCutter([native], lambda sender, number: Fate.PASSES if is_open else Fate.LOST))
+        proxy = stack.enter_context(FrameCutter([native, native, *[gate.address] * 1000], lambda sender, number: Fate.PASSES))
+        command = [PROGRAM, "-s", "{}:{}".format(*proxy.address), "--timeout", "4", "--connect-timeout", "3"]
+        watching = stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True))
+        stack.callback(watching.kill)
+        watching.stdin.write("create -e /mine\nwatch -n 2 /a\n")
+        watching.stdin.close()
+        assert (watching.stdout.readline(), watching.stderr.readline()) == ("/mine\n", "watching /a\n")
+        watching.send_signal(signal.SIGSTOP)
+        wait_for(lambda: client.exists("/mine") is None, WAIT_S, "the session to end")
+        watching.send_signal(signal.SIGCONT)
+        wait_for(lambda: gate.cuts, WAIT_S, "a new session to be asked for")
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            watching.wait(6)
+        assert watching.returncode is None, watching.stderr.read()
+        is_open = True
         assert "EXPIRED_SESSION /a" in watching.stdout.readline()
         client.create("/a")
         assert "CREATED /a" in watching.stdout.readline()

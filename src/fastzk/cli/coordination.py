@@ -142,7 +142,7 @@ def watch(connection: Connection, path: str, is_recursive: bool, count: int | No
         while count is None or told < count:
             event = events.get()
             if event.type is EventType.NONE:  # the session ended, and the watch with it
-                connection.client.add_watch(path, events.put, is_recursive)
+                client.retry(lambda: connection.client.add_watch(path, events.put, is_recursive))
             connection.say(json_of_event(event), text_of_event(event))
             told += 1
     except KeyboardInterrupt:
