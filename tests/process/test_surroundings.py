@@ -7,6 +7,9 @@ where nothing can be made."""
 import os
 import shutil
 import signal
+import subprocess
+import sys
+import time
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -25,6 +28,33 @@ def test_an_engine_that_shares_cores_keeps_to_one_when_it_serves(tmp_path: Path)
     with Ensemble(1, tmp_path, ["--cpus", ",".join(map(str, cores)), "--workers", "2"]) as ensemble:
         engine = ensemble.node(1).engine_pid()
         wait_for(lambda: os.sched_getaffinity(engine) == {cores[0]}, 20.0, "the engine to keep to its core")
+
+
+@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="it takes two cores to share")
+def test_processes_that_share_cores_preempt_nobody_while_many_write(tmp_path: Path) -> None:
+    """Other tests may keep the cores busy: the node has a /proc/stat of its own, by which they idle all the time."""
+    (times := tmp_path / "stat").touch()
+    prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/stat && exec "$@"', str(times)]
+    if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("this user cannot mount a file")
+    ensemble = Ensemble(1, tmp_path, ["--cpus", "any", "--workers", "1"])
+    (node,) = ensemble.nodes
+    node.prefix = prefix
+
+    def policies() -> set[int]:
+        with times.open("r+") as file:
+            file.writelines(f"cpu{core} 0 0 0 {round(100 * time.monotonic())} 0\n" for core in os.sched_getaffinity(0))
+        return {os.sched_getscheduler(pid) for pid in (node.engine_pid(), *node.worker_pids())}
+
+    with ensemble:
+        assert policies() == {os.SCHED_OTHER}
+        bench = Path(sys.executable).with_name("fastzk-bench")
+        with subprocess.Popen([bench, node.zk_host, "--op", "set", "--duration-s", "60"]) as load:
+            try:
+                wait_for(lambda: policies() == {os.SCHED_BATCH}, SECONDS, "engine and worker to let others finish")
+            finally:
+                load.kill()
+        wait_for(lambda: policies() == {os.SCHED_OTHER}, SECONDS, "both to preempt again")
 
 
 def test_the_directory_that_it_was_started_in_may_be_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,7 +5,8 @@ answered when two of three files in the directory have it: what a machine allows
 
     with logging(directory) as addresses: ...       the same from Python, gone when the `with` ends
 
-Rule: all sockets and memory are made before the first fork; each process ends with its parent."""
+Rule: all sockets and memory are made before the first fork; each process ends with its parent.
+Rule: they preempt nobody, as nodes do not under many writes (node/process/preemption.py): a floor has what those gain by it."""
 
 import argparse
 import contextlib
@@ -78,6 +79,7 @@ def start(serve: Callable[[], object]) -> None:
 
 def serve_all(directory: Path) -> None:
     """Starts all and waits until one has ended.  Raises OSError when the directory takes no files."""
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     listeners = [socket.create_server(("127.0.0.1", 0), backlog=BACKLOG) for _ in range(MEMBERS)]
     files = [log_file(directory) for _ in range(MEMBERS)]
     rings = [SharedRings.create(1) for _ in range(MEMBERS)]

@@ -30,6 +30,7 @@ cdef class Engine:
     cdef object _upgrade
     cdef object _huge_pages
     cdef object _empty_pages
+    cdef object _preemption
     cdef long long _ticks
     cdef long long _touch_ms
 

@@ -27,6 +27,7 @@ from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.engine.snapshots import SnapshotPace
 from fastzk.node.engine.worker_links import MODES, WorkerLinks
 from fastzk.node.process.memory import memory_of
+from fastzk.node.process.preemption import Preemption
 from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import AppendReply, ProtocolError, Synced
 from fastzk.raft.settings import Limits
@@ -172,6 +173,7 @@ class Engine:
         self._upgrade = Upgrade(is_open=is_upgraded(world.disk, str(config.data_dir), config.node_id, setup.uid))
         self._huge_pages = HugePages(region, arena)
         self._empty_pages = EmptyPages(region, arena)
+        self._preemption = Preemption()
         self._ticks = self._touch_ms = 0
         self._waiter.add(self._tells.fd, self._tells)
         for waker in (self._workers.waker, self._core.writer.fd, self._core.promises.fd, self._core.reads.fd, self._core.files.fd):
@@ -259,6 +261,8 @@ class Engine:
         if self._ticks % limits.TEND_TICKS == 0:
             self._publish()
             self._huge_pages.tend()
+            has_long_work = self._core.snapshots.is_writing or self._huge_pages.is_busy
+            self._preemption.look(self._core.machine.applied_index, self._waiter.now_ms, has_long_work=has_long_work)
             self._empty_pages.tend(self._huge_pages.ready)
             self._tell_load()
         if self._ticks % limits.PRESENT_TICKS == 0:

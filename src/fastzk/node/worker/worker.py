@@ -35,6 +35,7 @@ from fastzk.node.admin.queries import Queries
 from fastzk.node.admin.worker_status import WorkerStatus
 from fastzk.node.engine.worker_links import HELLO, LINK, READ_ONLY, SERVING, TOUCH, WELCOME
 from fastzk.node.process.child import raise_descriptor_limit
+from fastzk.node.process.preemption import Preemption
 from fastzk.node.security.credentials import Credentials
 from fastzk.node.worker import io_loop
 from fastzk.node.worker.address_counts import tally_bytes
@@ -326,7 +327,7 @@ class Worker:
 
     def _serve(self) -> None:
         logger.info("worker %d follows its engine from zxid %#x", self._config.worker, self._server.handled_zxid)
-        loop, server = self._loop, self._server
+        loop, server, preemption = self._loop, self._server, Preemption()
         second_ms = touch_ms = _monotonic_ms() + 1000
         while not self._is_ending:
             now_ms = _monotonic_ms()
@@ -351,6 +352,7 @@ class Worker:
                 touch_ms = _monotonic_ms() + limits.TOUCH_MS
                 self._touch()
                 self._check_engine()
+                preemption.look(self._arena.applied_index, _monotonic_ms())
                 if self._audit is not None:
                     self._audit()
                 if self._placing is not None and self._placing.look():
