@@ -8,8 +8,8 @@ REASONS = {
         "Three nodes, each of which logs and applies every write, share two cores and one disk with the load. For a fifth of "
         "the time the cores wait for the disk. Three fifths of the rest are the engines'; half of that is applying (some "
         "1,200 instructions for a setData, 2,000 for a create), the other half is there for each block of writes: copies between "
-        "sockets, the log and the tree, and the engine's loop in cold caches. Creates also need fresh memory, a tenth of the "
-        "cores' time, and snapshots of a tree that grows. Next: a loop without Python objects."
+        "sockets, the log and the tree, and the engine's loop in cold caches. Creates also need fresh memory, up to a quarter of "
+        "the cores' time, and snapshots of a tree that grows. Next: a loop without Python objects."
     ),
     "mix": (
         "The clients go round together: a block takes some 70 writes, and syncs, engines, workers and the load have their turns "
