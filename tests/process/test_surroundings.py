@@ -37,13 +37,14 @@ def test_processes_that_share_cores_preempt_nobody_while_many_write(tmp_path: Pa
     prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/stat && exec "$@"', str(times)]
     if subprocess.run([*prefix, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this user cannot mount a file")
-    ensemble = Ensemble(1, tmp_path, ["--cpus", "any", "--workers", "1"])
+    cores = sorted(os.sched_getaffinity(0))[:2]
+    ensemble = Ensemble(1, tmp_path, ["--cpus", ",".join(map(str, cores)), "--workers", "2"])
     (node,) = ensemble.nodes
     node.prefix = prefix
 
     def policies() -> set[int]:
         with times.open("r+") as file:
-            file.writelines(f"cpu{core} 0 0 0 {round(100 * time.monotonic())} 0\n" for core in os.sched_getaffinity(0))
+            file.writelines(f"cpu{core} 0 0 0 {round(100 * time.monotonic())} 0\n" for core in cores)
         return {os.sched_getscheduler(pid) for pid in (node.engine_pid(), *node.worker_pids())}
 
     with ensemble:
@@ -51,10 +52,10 @@ def test_processes_that_share_cores_preempt_nobody_while_many_write(tmp_path: Pa
         bench = Path(sys.executable).with_name("fastzk-bench")
         with subprocess.Popen([bench, node.zk_host, "--op", "set", "--duration-s", "60"]) as load:
             try:
-                wait_for(lambda: policies() == {os.SCHED_BATCH}, SECONDS, "engine and worker to let others finish")
+                wait_for(lambda: policies() == {os.SCHED_BATCH}, SECONDS, "engine and workers to let others finish")
             finally:
                 load.kill()
-        wait_for(lambda: policies() == {os.SCHED_OTHER}, SECONDS, "both to preempt again")
+        wait_for(lambda: policies() == {os.SCHED_OTHER}, SECONDS, "all to preempt again")
 
 
 def test_the_directory_that_it_was_started_in_may_be_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,9 +15,11 @@ from pathlib import Path
 import pytest
 
 from fastzk.node.process import preemption
-from fastzk.node.process.preemption import WRITES_MIN, Preemption
+from fastzk.node.process.child import pin
+from fastzk.node.process.preemption import CORES_MAX, WRITES_MIN, Preemption
 
-CORES = os.sched_getaffinity(0)
+ALLOWED = os.sched_getaffinity(0)
+CORES = set(sorted(ALLOWED)[:2])
 LOOK_MS = 200  # twenty of the kernel's ticks
 USUAL, BATCH = os.SCHED_OTHER, os.SCHED_BATCH
 
@@ -62,13 +64,14 @@ def threads() -> list[int]:
 
 @pytest.fixture(autouse=True)
 def other() -> Iterator[int]:
-    """A second thread; all are left as they were found."""
+    """A second thread; all have two cores, and are left as they were found."""
     is_over = threading.Event()
     thread = threading.Thread(target=is_over.wait)
     thread.start()
+    pin(sorted(CORES))
     yield thread.native_id
+    pin(sorted(ALLOWED))
     for each in threads():
-        os.sched_setaffinity(each, CORES)
         if os.sched_getscheduler(each) == BATCH:
             os.sched_setscheduler(each, USUAL, os.sched_param(0))
     is_over.set()
@@ -120,9 +123,15 @@ def test_a_program_that_never_sleeps_is_noticed(tmp_path: Path) -> None:
 def test_a_core_of_its_own_is_not_shared(node: Node) -> None:
     os.sched_setaffinity(0, [min(CORES)])
     assert node.after(WRITES_MIN) == BATCH, "the first thread alone keeps to it"
-    for thread in threads():
-        os.sched_setaffinity(thread, [min(CORES)])
+    pin([min(CORES)])
     assert node.after(WRITES_MIN) == USUAL
+
+
+@pytest.mark.parametrize(("count", "policy"), [(CORES_MAX, BATCH), (CORES_MAX + 1, USUAL)])
+def test_many_cores_are_no_reason(node: Node, monkeypatch: pytest.MonkeyPatch, count: int, policy: int) -> None:
+    node.ticks = dict.fromkeys(range(count), 0)
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _thread: set(node.ticks))
+    assert [node.after(WRITES_MIN) for _ in range(2)][-1] == policy
 
 
 def test_what_an_operator_has_set_stays(node: Node, other: int) -> None:

@@ -18,6 +18,8 @@ from pathlib import Path
 WRITES_MIN = 20_000
 # The part of the time that the busiest core must idle.  It begins with both, and goes on down to half of each.
 IDLE_MIN = 0.07
+# Among more cores who is woken finds one that idles; and a large machine takes long to tell of all of its.
+CORES_MAX = 4
 
 # Where the kernel tells how its cores have spent their time, and in what unit.
 CORE_TIMES, TICK_MS = Path("/proc/stat"), 1000 / os.sysconf("SC_CLK_TCK")
@@ -62,12 +64,12 @@ class Preemption:
 
 
 def _idle_of_shared_cores() -> dict[int, float]:
-    """For how many milliseconds each core of this process has had nothing to run; none if it has one alone.  Raises OSError."""
+    """For how many milliseconds each core of this process has had nothing to run, if it shares a few.  Raises OSError."""
     cores: set[int] = set()
     for thread in _threads():  # an engine's first thread keeps to one core in any case
         with contextlib.suppress(ProcessLookupError):
             cores |= os.sched_getaffinity(thread)
-    if len(cores) == 1:
+    if not 1 < len(cores) <= CORES_MAX:
         return {}
     rows = [line.split() for line in CORE_TIMES.read_text().splitlines() if line.startswith("cpu")]
     ticks = {name: int(idle) + int(io_wait) for name, _user, _nice, _system, idle, io_wait, *_ in rows}
