@@ -22,7 +22,7 @@ IDLE_MIN = 0.07
 CORES_MAX = 4
 
 # Where the kernel tells how its cores have spent their time, and in what unit.
-CORE_TIMES, TICK_MS = Path("/proc/stat"), 1000 / os.sysconf("SC_CLK_TCK")
+CORE_TIMES, USER_TICK_MS = Path("/proc/stat"), 1000 / os.sysconf("SC_CLK_TCK")
 
 logger = logging.getLogger("fastzk.node")
 
@@ -73,7 +73,7 @@ def _idle_of_shared_cores() -> dict[int, float]:
         return {}
     rows = [line.split() for line in CORE_TIMES.read_text().splitlines() if line.startswith("cpu")]
     ticks = {name: int(idle) + int(io_wait) for name, _user, _nice, _system, idle, io_wait, *_ in rows}
-    return {core: TICK_MS * ticks.get(f"cpu{core}", 0) for core in cores}
+    return {core: USER_TICK_MS * ticks.get(f"cpu{core}", 0) for core in cores}
 
 
 def _threads() -> list[int]:
