@@ -356,6 +356,28 @@ def test_a_counter_has_a_type_and_a_default(clients: Clients) -> None:
         Counter(clients[0], "/c", default=1.5, support_curator=True)
 
 
+@pytest.mark.parametrize("amount", [float("nan"), float("-inf"), 1.5e308])
+def test_a_sum_that_no_later_change_would_alter_is_refused(clients: Clients, amount: float) -> None:
+    counter = Counter(clients[0], "/counter", 0.0)
+    counter += 1e308
+    with pytest.raises(ValueError, match=r"/counter would become (nan|-?inf)"):
+        counter += amount
+    assert (counter.value, counter.post_value) == (1e308, 1e308)
+
+
+def test_who_stands_in_line_with_no_number_spoils_nobody_s_change(clients: Clients, run: Run) -> None:
+    def count(client: Client) -> None:
+        counter = Counter(client, "/counter", 0.0)
+        for _ in range(20):
+            counter += 1.0
+            with pytest.raises(ValueError, match="would become nan"):
+                counter += float("nan")
+
+    for done in [run(count, client) for client in clients * 2]:
+        done.result(WAIT_S)
+    assert Counter(clients[0], "/counter", 0.0).value == 80
+
+
 def test_kazoo_and_curator_share_the_counters(clients: Clients, kazoo: KazooClient) -> None:
     for is_curators in (False, True):
         path = f"/counter-{is_curators}"

@@ -18,6 +18,7 @@ So many changes take the time of one.  A change whose maker has died before is n
 Rule: only a counter that all may write has a line: whoever may put a change there, or alter one, has it made by the others.
 Rule: who has the nodes add looks at the line now and then, and joins it if somebody is there, who else would always be too late."""
 
+import math
 import struct
 from collections.abc import Callable
 from numbers import Integral
@@ -266,6 +267,8 @@ class Counter(Generic[Number]):
             raise ValueError(f"{self.path} is no counter: it holds {data[:40]!r}") from error
 
     def _encode(self, value: Number) -> bytes:
+        if isinstance(value, float) and not math.isfinite(value):
+            raise ValueError(f"{self.path} would become {value}, in which all later changes are lost; it is left as it is")
         if not self._is_curators:
             return repr(value).encode()
         try:
