@@ -59,6 +59,7 @@ def test_who_watches_is_told_of_a_gap(node: Ensemble, tmp_path: Path, line: str)
         terminal.send(f"{line}\r")
         terminal.expect("watching /a" if line.startswith("watch") else PROMPT)
         node.node(1).kill9()
+        terminal.expect("the connection is lost; no change is told until it is back")
         node.restart(node.node(1))
         terminal.expect("connected again; what changed meanwhile is not told")
 

@@ -157,6 +157,8 @@ def tell_gap(state: ClientState) -> None:
     """The listener of a client that has asked for a persistent watch."""
     if state is ClientState.CONNECTED:
         click.echo("fastzk: connected again; what changed meanwhile is not told", err=True)
+    elif state is ClientState.SUSPENDED:
+        click.echo("fastzk: the connection is lost; no change is told until it is back", err=True)
 
 
 def wait_connected(client: Client, seconds: float = CONNECT_S_MAX) -> None:

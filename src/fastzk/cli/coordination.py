@@ -131,7 +131,7 @@ def pop(connection: Connection, path: str, wait_s: float | None, command: tuple[
 def watch(connection: Connection, path: str, is_recursive: bool, count: int | None) -> None:
     """Prints every change of PATH, until Ctrl-C.
 
-    What changes while there is no connection is missing: a line on stderr says when.  It goes on after EXPIRED_SESSION, too."""
+    What changes while there is no connection is missing: lines on stderr say when.  It goes on after EXPIRED_SESSION, too."""
     events: queues.Queue[WatchedEvent] = queues.Queue()
     client = connection.client
     client.add_watch(path, events.put, is_recursive)
