@@ -12,6 +12,7 @@ from figures import Figure, line_of, parsed
 
 NAME = "figures.jsonl.xz"
 SAME_MACHINE = ("cpu", "cores", "memory_gib", "file_system")
+MAY_DIFFER = ("kernel", "generation")  # the page says where they do
 
 Runs = dict[str, list[Figure]]
 
@@ -52,7 +53,7 @@ def merged(kept: Sequence[Figure], taken: Sequence[Figure]) -> list[Figure]:
 def _last_runs(figures: Sequence[Figure]) -> Runs:
     """By scenario, with the runner's lines of it; `machine` and `others` have their last line.
 
-    A scenario's lines are given the kernel that it ran on: the machine may be described anew while they are kept."""
+    A scenario's lines are given what MAY_DIFFER of its machine: the machine may be described anew while they are kept."""
     runs: Runs = {}
     machine = next((each for each in figures if (each.scenario, each.system) == ("run", "machine")), None)
     for line in figures:
@@ -62,7 +63,8 @@ def _last_runs(figures: Sequence[Figure]) -> Runs:
         if is_runners and name == "machine":
             machine = line
         elif is_runners and name != "others" and machine is not None:
-            figure = replace(line, conditions={"kernel": machine.conditions["kernel"], **line.conditions})
+            ran_on = {each: machine.conditions.get(each, "") for each in MAY_DIFFER}
+            figure = replace(line, conditions={**ran_on, **line.conditions})
         if is_runners and (figure.measure == "begun" or name in ("machine", "others")):
             runs[name] = []
         runs.setdefault(name, []).append(figure)

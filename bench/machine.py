@@ -25,6 +25,7 @@ from support.maven import Unavailable
 
 ROOT = Path(__file__).resolve().parents[1]
 SOURCES = ("src", "bench", "setup.py", "pyproject.toml", "requirements")  # what a figure depends on
+CPUINFO = Path("/proc/cpuinfo")
 SYNCS = 100
 SYNC_BYTES = 4096
 BUSY_WATCH_S = 0.5
@@ -75,8 +76,14 @@ def java_version() -> str:
 
 def cpu_model() -> str:
     """As the kernel calls it."""
-    lines = Path("/proc/cpuinfo").read_text().splitlines()
+    lines = CPUINFO.read_text().splitlines()
     return next((line.partition(":")[2].strip() for line in lines if line.startswith("model name")), platform.machine())
+
+
+def cpu_generation(cpuinfo: str) -> str:
+    """A virtual machine may have one name for processors that are years apart.  Empty where the kernel does not tell it."""
+    found = re.search(r"^cpu family\s*: (\d+)\nmodel\s*: (\d+)$", cpuinfo, re.MULTILINE)
+    return f"family {found[1]}, model {found[2]}" if found else ""
 
 
 def of_machine(directory: Path) -> Figure:
@@ -84,6 +91,7 @@ def of_machine(directory: Path) -> Figure:
     directory.mkdir(parents=True, exist_ok=True)
     about: dict[str, Condition] = {
         "cpu": cpu_model(),
+        "generation": cpu_generation(CPUINFO.read_text()),
         "cores": len(os.sched_getaffinity(0)),
         "memory_gib": round(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30, 1),
         "kernel": platform.release(),

@@ -93,11 +93,16 @@ def disturbance_of(results: Results, scenario: str) -> str:
 
 
 def commits_of(results: Results) -> dict[str, list[str]]:
-    """Which scenarios ran at which commit; with their kernel, where that is not the one of the machine's description."""
-    described = results.machine.conditions["kernel"] if results.machine else ""
+    """Which scenarios ran at which commit; with their kernel and processor, where the machine's description has others."""
+    described = results.machine.conditions if results.machine else {}
     found: dict[str, list[str]] = {}
     for name, run in sorted(results.runs.items()):
-        found.setdefault(run.commit + ("" if run.kernel in ("", described) else f", on Linux {run.kernel}"), []).append(name)
+        told = [run.commit]
+        if run.kernel not in ("", described.get("kernel")):
+            told.append(f"on Linux {run.kernel}")
+        if run.generation != described.get("generation", ""):
+            told.append(f"on a processor of {run.generation or 'unknown generation'}")
+        found.setdefault(", ".join(told), []).append(name)
     return found
 
 

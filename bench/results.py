@@ -61,6 +61,7 @@ class Run:
     seconds: float = 0.0
     stolen_percent: float = 0.0  # of the processors' time (processor_time.py)
     kernel: str = ""
+    generation: str = ""  # of the processor
 
     @property
     def is_whole(self) -> bool:
@@ -100,8 +101,8 @@ class Results:
         if figure.measure == "begun":
             self._series = {key: series for key, series in self._series.items() if series.scenario != name}
         seconds = 0.0 if figure.measure == "begun" else figure.value
-        stolen, kernel = float(about.get("stolen_percent", 0.0)), str(about.get("kernel", ""))
-        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds, stolen, kernel)
+        stolen, ran_on = float(about.get("stolen_percent", 0.0)), (str(about.get("kernel", "")), str(about.get("generation", "")))
+        self.runs[name] = Run(str(about["commit"]), float(about["scale"]), figure.measure, seconds, stolen, *ran_on)
 
     def is_done(self, scenario: str, commit: str, scale: float) -> bool:
         """True when its last run was whole, of the same sources, at the same scale."""

@@ -24,6 +24,7 @@ from results import load, number
 
 ABOUT: dict[str, Condition] = {
     "cpu": "Made | Up 3000",
+    "generation": "family 6, model 7",
     "cores": 2,
     "memory_gib": 16.0,
     "kernel": "6.1",
@@ -228,6 +229,27 @@ def test_figures_keep_the_kernel_that_they_were_taken_on(tmp_path: Path) -> None
     page = made(later, tmp_path).markdown
     for row in ("c0ffee, on Linux 6.1: idle |", "beef, on Linux 6.2: versus |", "f00d: growth |", "| kernel | Linux 6.3 |"):
         assert row in page
+
+
+def test_figures_keep_the_generation_of_processors_that_have_one_name(tmp_path: Path) -> None:
+    made(run_of(tmp_path / "first.jsonl", 100.0, "c0ffee", "idle", generation=""), tmp_path)
+    made(run_of(tmp_path / "second.jsonl", 200.0, "beef", "versus", generation="family 25, model 1", kernel="6.0"), tmp_path)
+    page = made(run_of(tmp_path / "third.jsonl", 300.0, "f00d", "growth", generation="family 26, model 2"), tmp_path).markdown
+    assert "| c0ffee, on a processor of unknown generation: idle |" in page
+    assert "| beef, on Linux 6.0, on a processor of family 25, model 1: versus |" in page
+    assert "| f00d: growth |" in page
+    assert "3000 (family 26, model 2) |" in page
+
+
+@pytest.mark.parametrize(
+    ("told", "generation"),
+    [
+        ("cpu family\t: 26\nmodel\t\t: 2\nmodel name\t: AMD EPYC\n\ncpu family\t: 26\n", "family 26, model 2"),
+        ("processor\t: 0\nCPU part\t: 0xd0c\n", ""),
+    ],
+)
+def test_the_generation_is_what_the_kernel_says(told: str, generation: str) -> None:
+    assert machine.cpu_generation(told) == generation
 
 
 def test_figures_of_two_machines_do_not_share_a_page(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
