@@ -17,7 +17,7 @@ from fastzk import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl
 from fastzk.defs import Perms
-from fastzk.errors import ConnectionLoss, InvalidPathError, NodeExistsError
+from fastzk.errors import ConnectionLoss, InvalidPathError, NoAuthError, NodeExistsError
 from fastzk.recipes import Counter, LockingQueue, Queue
 from fastzk.testing.ensemble import wait_for
 from support.cutting import Fate, FrameCutter
@@ -177,6 +177,76 @@ def test_who_lost_an_item_cannot_consume_it(clients: Clients, native_hosts: tupl
     assert first.consume() is False
     assert second.holds_lock() is True
     assert second.consume() is True
+
+
+@pytest.mark.parametrize("call", ["consume", "release"])
+def test_who_has_an_item_of_a_queue_that_was_made_anew_leaves_the_new_one_alone(clients: Clients, call: str) -> None:
+    """Names and versions begin again, so the new item looks like the old one."""
+    first, second = LockingQueue(clients[0], "/queue"), LockingQueue(clients[1], "/queue")
+    first.put(b"old")
+    assert first.get() == b"old"
+    clients[1].delete("/queue", recursive=True)
+    second.put(b"new")
+    assert second.get(timeout=WAIT_S) == b"new"
+    assert getattr(first, call)() is False
+    assert second.consume() is True
+
+
+def test_who_lost_an_item_to_kazoo_leaves_it_alone(clients: Clients, kazoo: KazooClient) -> None:
+    """kazoo's taker raises no version."""
+    ours, theirs = LockingQueue(clients[0], "/queue"), kazoo.LockingQueue("/queue")
+    ours.put(b"x")
+    assert ours.get() == b"x"
+    clients[0].restart()
+    assert theirs.get(timeout=WAIT_S) == b"x"
+    assert ours.release() is False
+    assert theirs.consume() is True
+
+
+@pytest.mark.parametrize("call", ["consume", "release"])
+def test_the_reservation_of_an_item_that_was_removed_keeps_no_later_one(clients: Clients, call: str) -> None:
+    first, second = LockingQueue(clients[0], "/queue"), LockingQueue(clients[1], "/queue")
+    first.put(b"old")
+    assert first.get() == b"old"
+    clients[1].delete("/queue/entries", recursive=True)
+    second.put(b"new")
+    assert getattr(first, call)() is False
+    assert second.get(timeout=2) == b"new"
+
+
+@pytest.mark.parametrize("is_session_over", [False, True])
+def test_an_item_that_is_known_to_be_lost_is_not_given_again(clients: Clients, is_session_over: bool) -> None:
+    first, second = LockingQueue(clients[0], "/queue"), LockingQueue(clients[1], "/queue")
+    first.put_all([b"done", b"next"])
+    assert first.get() == first.get() == b"done"
+    if is_session_over:
+        clients[0].restart()
+    else:
+        clients[1].delete("/queue/taken", recursive=True)
+        assert first.holds_lock() is False
+    assert second.get(timeout=WAIT_S) == b"done"
+    assert second.consume()
+    assert first.get(timeout=WAIT_S) == b"next"
+    assert first.consume()
+
+
+def test_who_may_not_remove_an_item_is_told_and_keeps_it(clients: Clients) -> None:
+    queue = LockingQueue(clients[0], "/queue")
+    queue.put(b"x")
+    assert queue.get() == b"x"
+    clients[1].set_acls("/queue/entries", [ACL(Perms.ALL & ~Perms.DELETE, Id("world", "anyone"))])
+    try:
+        with pytest.raises(NoAuthError):
+            queue.consume()
+    finally:
+        clients[1].set_acls("/queue/entries", OPEN_ACL_UNSAFE)
+    assert queue.consume()
+
+
+def test_items_may_come_from_a_generator(clients: Clients) -> None:
+    queue = LockingQueue(clients[0], "/queue")
+    queue.put_all(word.encode() for word in "ab")
+    assert (len(queue), queue.get(timeout=0)) == (2, b"a")
 
 
 def test_kazoo_shares_the_queues(clients: Clients, kazoo: KazooClient) -> None:

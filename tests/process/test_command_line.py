@@ -211,6 +211,12 @@ def test_items_go_through_a_queue(client: Client, run: Run) -> None:
     assert "is empty" in run("queue", "pop", "--wait", "0", "/q", code=1).stderr
 
 
+def test_who_finds_its_item_removed_does_not_blame_its_session(client: Client, run: Run) -> None:
+    run("queue", "push", "/q", "one")
+    purge = [PROGRAM, "-s", client_hosts(client), "deleteall", "/q"]
+    assert "somebody has taken away this item of /q" in run("queue", "pop", "/q", "--", *map(str, purge), code=1).stderr
+
+
 def test_changes_are_told(client: Client) -> None:
     command = [PROGRAM, "-s", client_hosts(client), "-o", "json", "watch", "-R", "-n", "2", "/"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as watching:

@@ -103,6 +103,7 @@ def pop(connection: Connection, path: str, wait_s: float | None, command: tuple[
     if item is None:
         click.echo(f"fastzk: the queue {path} is empty", err=True)
         return 1
+    session_id = client.session_id
     if command:
 
         def listen(end: Callable[[str], object]) -> None:
@@ -118,7 +119,8 @@ def pop(connection: Connection, path: str, wait_s: float | None, command: tuple[
     else:
         click.echo(item, nl=connection.is_shell)
     if not items.consume():
-        click.echo(f"fastzk: the session ended meanwhile, so another one gets this item of {path}, too", err=True)
+        lost = "the session ended meanwhile, so another one gets" if client.session_id != session_id else "somebody has taken away"
+        click.echo(f"fastzk: {lost} this item of {path}", err=True)
         return 1
     return 0
 

@@ -14,7 +14,7 @@ as long as that happens: else all but one of them would write in vain.
 Rule: how items of a LockingQueue are reserved, and whose they are, stands in taking.py."""
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -93,12 +93,13 @@ class LockingQueue:
         """Adds an item; of priority 0 to 999, where 0 comes first.  Raises ValueError, TypeError."""
         self.put_all([value], priority)
 
-    def put_all(self, values: Sequence[bytes], priority: int = 100) -> None:
+    def put_all(self, values: Iterable[bytes], priority: int = 100) -> None:
         """Adds several items, all of them or none."""
-        _put_all(self.client, self._entries, values, priority)
+        _put_all(self.client, self._entries, list(values), priority)
 
     def get(self, timeout: float | None = None) -> bytes | None:
-        """Reserves the first item that is free and gives it; the same one again until this thread has consumed or released it.
+        """Reserves the first item that is free and gives it; the same one again until this thread has consumed or released it,
+        or it is known to be lost.
 
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
@@ -117,8 +118,8 @@ class LockingQueue:
         return self.takers.finish(threading.current_thread(), item, Taker.holds_lock)
 
     def consume(self, item: bytes | None = None) -> bool:
-        """Removes the item that is reserved: it is done.  False when there is none, or the session has ended since get(): then
-        another taker gets it, or has it.
+        """Removes the item that is reserved: it is done.  False when there is none, or it was lost since get(): with the session,
+        and then another taker gets it, or since somebody has removed it.  Raises NoAuthError, and it stays reserved.
 
         item: which one, if another thread has got it and several have one; without it RuntimeError is raised then."""
         return self.takers.finish(threading.current_thread(), item, Taker.consume)

@@ -2,6 +2,8 @@
 
 Rule: whoever reserves an item also raises its version, in one transaction, and removes that version only.  So one who slept through
 the end of his session cannot remove what another has taken over: consume() tells him.
+Rule: who can wait looks whose the reservation is before he ends it.  Names and versions begin again in a queue that is made anew,
+and kazoo's takers raise none.
 Rule: an item belongs to whom it was given.  As long as nobody asks while another one has an item, all who call are taken for one: a
 thread of a pool may finish what another one has got."""
 
@@ -32,6 +34,7 @@ from fastzk.errors import (
 )
 from fastzk.recipes.away import Pauses, when_back
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait
+from fastzk.recipes.znodes import delete_surely
 
 _PRIORITY_END = len("entry-100")
 _WIDTH_MAX = 64  # more takers at a time than this keep the servers busy anyway
@@ -86,6 +89,7 @@ class _Reserved(NamedTuple):
     name: str
     value: bytes
     version: int
+    session_id: int  # the client's, when it was asked for
 
 
 class Taker:
@@ -113,7 +117,7 @@ class Taker:
         return self._reserved is not None or self._unsure is not None
 
     def get_steps(self, timeout: float | None = None) -> Steps[bytes | None]:
-        """Reserves the first item that is free and gives it; the same one again until it is consumed or released.
+        """Reserves the first item that is free and gives it; the same one again until it is consumed, released or lost.
 
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
@@ -136,6 +140,8 @@ class Taker:
                         raise loss from None  # nobody has seen that the queue is empty
 
     def _wait_for_item(self) -> Steps[bytes | None]:
+        if self._reserved is not None and self._reserved.session_id != self.client.session_id:
+            self._reserved, self._unsure = None, self._reserved
         while self._reserved is None:
             if self._reserve_first(is_watching=False):
                 break
@@ -149,18 +155,20 @@ class Taker:
 
     def holds_lock(self) -> bool:
         """True while there is an item that this taker has reserved, and nobody else can get."""
-        if self._reserved is None:
-            return False
+        if self._reserved is not None and not self._is_ours(self._reserved):
+            self._reserved = None
+        return self._reserved is not None
+
+    def _is_ours(self, item: _Reserved) -> bool:
         try:
-            return self.client.get(paths.join(self._taken, self._reserved.name), linearizable=True)[0] == self._id
+            return self.client.get(paths.join(self._taken, item.name), linearizable=True)[0] == self._id
         except ConnectionClosedError:
             raise
         except (NoNodeError, SessionExpiredError):
             return False
 
     def consume(self) -> bool:
-        """Removes the item that is reserved: it is done.  False when there is none, or the session has ended since get(): then
-        another taker gets it, or has it."""
+        """Removes the item that is reserved: it is done.  False when there is none, or it was lost since get()."""
         return self._finish(is_done=True)
 
     def release(self) -> bool:
@@ -210,11 +218,19 @@ class Taker:
             return False
 
     def _write_end(self, is_done: bool) -> bool:
-        if self._reserved is None and not self._resume():
+        if not (self.holds_lock() or self._resume()):
             return False
         reserved = self._reserved
         assert reserved is not None, "it was there, or is again"
-        return self._commit(self._ending(reserved, is_done), reserved, reserves=False) is None
+        fault = self._commit(self._ending(reserved, is_done), reserved, reserves=False)
+        if fault is None:
+            return True
+        if not isinstance(fault, _RACES):
+            self._reserved = reserved
+            raise fault
+        if self._is_ours(reserved):  # of an item that somebody has removed or changed: it would keep others from this name
+            delete_surely(self.client, paths.join(self._taken, reserved.name))
+        return False
 
     def _ending(self, item: _Reserved, is_done: bool) -> TransactionRequest:
         transaction = self.client.transaction()
@@ -235,10 +251,8 @@ class Taker:
 
     def _resume(self) -> bool:
         """Takes up the item that may be reserved; False when it is not."""
-        item = self._unsure
-        with suppress(NoNodeError):
-            if item is not None and self.client.get(paths.join(self._taken, item.name), linearizable=True)[0] == self._id:
-                self._reserved = item
+        if self._unsure is not None and self._is_ours(self._unsure):
+            self._reserved = self._unsure
         self._unsure = None  # not before: who could not look has to look again
         return self._reserved is not None
 
@@ -276,7 +290,7 @@ class Taker:
         transaction.set_data(entry, value, stat.version)
         transaction.create(paths.join(self._taken, name), self._id, ephemeral=True)
         # Without a timeout: an item that is reserved and not given would be nobody's.
-        fault = self._commit(transaction, _Reserved(name, value, stat.version + 1), reserves=True)
+        fault = self._commit(transaction, _Reserved(name, value, stat.version + 1, self.client.session_id), reserves=True)
         if fault is not None and not isinstance(fault, _RACES):
             raise fault
         return fault is None
