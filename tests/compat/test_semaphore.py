@@ -101,3 +101,15 @@ def test_a_barrier_keeps_all_until_it_is_taken_away(clients: Clients, run: Run) 
     assert barrier.remove() is True
     assert barrier.remove() is False
     assert [done.result(WAIT_S) for done in waiting] == [True, True]
+
+
+def test_who_waits_goes_on_when_somebody_removes_the_semaphore(clients: Clients, run: Run) -> None:
+    first, second = (Semaphore(client, "/leases") for client in clients)
+    assert first.acquire()
+    asked = run(second.acquire)
+    wait_for(lambda: clients[0].get_children("/leases-__lock__"), WAIT_S, "the second to wait")
+    with clients[0].transaction(check=True) as removal:
+        removal.delete("/leases/" + clients[0].get_children("/leases")[0])
+        removal.delete("/leases")
+    assert asked.result(WAIT_S) is True
+    assert clients[1].get("/leases")[0] == b"1"

@@ -104,7 +104,7 @@ class Semaphore:
                     is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends))
                     line.give_back()
                     return is_taken
-                except (ConnectionLoss, SessionExpiredError) as error:
+                except (ConnectionLoss, SessionExpiredError, NoNodeError) as error:
                     if not blocking or isinstance(error, ConnectionClosedError):
                         raise
                 self._abandon(tried)
