@@ -14,7 +14,7 @@ from fastzk import Client
 from fastzk.data import ACL, ANYONE_ID_UNSAFE, Id, make_digest_acl
 from fastzk.defs import Perms
 from fastzk.errors import BadVersionError, NoAuthError, NoNodeError
-from fastzk.recipes import Configuration, Settings
+from fastzk.recipes import Configuration, Lock, LockLostError, Settings
 
 WAIT_S = 20.0
 
@@ -155,3 +155,27 @@ def test_the_history_of_an_open_znode_has_the_default_acl(native_hosts: tuple[st
     with Client(native_hosts[0], default_acl=acl, linearizable=True) as client:
         Configuration(client, "/config").update(number=1)
         assert client.get_acls("/config/0000000001")[0] == acl
+
+
+def test_a_rollback_undoes_what_somebody_has_spoiled_by_hand(clients: Clients) -> None:
+    config = Configuration(clients[0], "/config")
+    config.update(port=1)
+    clients[0].set("/config", b"{port: 2")
+    assert config.rollback(1)[:2] == (3, {"port": 1})
+
+
+def test_values_that_are_written_over_any_version_have_their_own_in_the_history(clients: Clients) -> None:
+    config = Configuration(clients[0], "/config")
+    assert [config.write({"port": port}, -1).version for port in (7, 8)] == [1, 2]
+    assert [settings[:2] for settings in config.history()] == [(1, {"port": 7}), (2, {"port": 8})]
+
+
+def test_the_holder_of_a_lock_changes_values_only_while_he_has_it(clients: Clients) -> None:
+    lock = Lock(clients[0], "/lock")
+    with lock:
+        config = Configuration(lock.as_holder(), "/config")
+        assert config.update(port=1).values == {"port": 1}
+        clients[1].delete(lock.znode)
+        with pytest.raises(LockLostError):
+            config.update(port=2)
+    assert config.read().values == {"port": 1}

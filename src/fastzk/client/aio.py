@@ -170,7 +170,6 @@ class AsyncClient(AsyncCalls):
 
     add_auth = awaited(Client.add_auth)
     whoami = awaited(Client.whoami)
-    get_acls = awaited(Client.get_acls)
     set_acls = awaited(Client.set_acls)
     get_config = awaited(Client.get_config)
     reconfig = awaited(Client.reconfig)

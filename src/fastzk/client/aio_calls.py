@@ -91,6 +91,7 @@ class AsyncCalls:
 
     exists = awaited(Calls.exists)
     get = awaited(Calls.get)
+    get_acls = awaited(Calls.get_acls)
     get_all_children_number = awaited(Calls.get_all_children_number)
     get_ephemerals = awaited(Calls.get_ephemerals)
     sync = awaited(Calls.sync)

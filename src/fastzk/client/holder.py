@@ -21,7 +21,6 @@ from typing import Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.call import Call
-from fastzk.client.caller import Caller
 from fastzk.client.reads import Reads
 from fastzk.client.results import AsyncResult
 from fastzk.client.watches import WatchFunction, WatchKind
@@ -46,15 +45,18 @@ _WRITES = (
 class Calls(Reads, Writes):
     """Those about znodes: what a Client has, and a HolderClient, too."""
 
+    auth_data: list[tuple[str, str | bytes]]
+
 
 class HolderClient(Calls):
     """The calls of another client, whose writes are done together with a check, or not at all.
 
     They raise what loss() gives once the znode is gone, transactions, too, and what a Client's calls raise."""
 
-    def __init__(self, client: Caller, znode: str, is_lost: Callable[[], bool], loss: Callable[[], FastzkError]) -> None:
+    def __init__(self, client: Calls, znode: str, is_lost: Callable[[], bool], loss: Callable[[], FastzkError]) -> None:
         """client: may be a HolderClient itself; then both znodes have to be there.  is_lost: True once it is known here."""
         super().__init__(client.chroot, client.default_acl, client.linearizable)
+        self.auth_data = client.auth_data
         self._client = client
         self._znode = znode
         self._is_lost = is_lost

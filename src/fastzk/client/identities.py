@@ -1,4 +1,4 @@
-"""The calls about who may do what, and who we are: add_auth, whoami, get_acls, set_acls.
+"""The calls about who may do what, and who we are: add_auth, whoami, set_acls.
 
 Rule: what was shown once is shown again to every server that the client connects to, before any other request.
 Rule: a server that refuses it ends the client (KeeperState.AUTH_FAILED): nothing may be done under a weaker identity."""
@@ -13,8 +13,6 @@ from fastzk.defs import ANY_VERSION, OpCode
 from fastzk.errors import AuthFailedError
 from fastzk.wire import records
 from fastzk.wire.jute import BUFFER
-
-_GET_ACL = int(OpCode.GET_ACL)
 
 
 class Identities(Caller):
@@ -72,17 +70,6 @@ class Identities(Caller):
     def whoami_async(self) -> AsyncResult[list[Id]]:
         """As whoami()."""
         return self._call(records.WhoAmI(), None, values.ids_of)
-
-    def get_acls(self, path: str, *, timeout: float | None = None) -> tuple[list[ACL], ZnodeStat]:
-        """A znode's ACL and Stat.  Raises NoNodeError."""
-        return self.get_acls_async(path).get(timeout=timeout)
-
-    def get_acls_async(self, path: str) -> AsyncResult[tuple[list[ACL], ZnodeStat]]:
-        """As get_acls()."""
-        path = self._checked_path(path)
-        if not self.linearizable:
-            return self._ask(_GET_ACL, values.path_flag(self.chroot, path, None), path, values.acls_and_stat)
-        return self._read(records.GetAcl(self._full(path)), path, values.acls_and_stat, None)
 
     def set_acls(self, path: str, acls: Sequence[ACL], version: int = ANY_VERSION, *, timeout: float | None = None) -> ZnodeStat:
         """Changes a znode's ACL, if it has the aversion.  Raises NoNodeError, BadVersionError, InvalidACLError."""

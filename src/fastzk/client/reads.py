@@ -14,13 +14,14 @@ from fastzk.client.pages import Pages
 from fastzk.client.results import AsyncResult
 from fastzk.client.transaction import MultiReadRequest
 from fastzk.client.watches import WatchFunction, WatchKind
-from fastzk.data import ZnodeStat
+from fastzk.data import ACL, ZnodeStat
 from fastzk.defs import OpCode
 from fastzk.errors import AnswerLostError, FastzkError
 from fastzk.wire import records
 
 # An enumeration's members take longer to look up than a call has time.
 _EXISTS, _GET_DATA, _GET_CHILDREN = int(OpCode.EXISTS), int(OpCode.GET_DATA), int(OpCode.GET_CHILDREN)
+_GET_ACL = int(OpCode.GET_ACL)
 _DATA, _CHILD = WatchKind.DATA, WatchKind.CHILD
 
 
@@ -165,6 +166,17 @@ class Reads(Caller):
         """As get_all_children_number()."""
         path = self._checked_path(path)
         return self._read(records.GetAllChildrenNumber(self._full(path)), path, values.value_of, linearizable)
+
+    def get_acls(self, path: str, *, timeout: float | None = None) -> tuple[list[ACL], ZnodeStat]:
+        """A znode's ACL and Stat.  Raises NoNodeError."""
+        return self.get_acls_async(path).get(timeout=timeout)
+
+    def get_acls_async(self, path: str) -> AsyncResult[tuple[list[ACL], ZnodeStat]]:
+        """As get_acls()."""
+        path = self._checked_path(path)
+        if not self.linearizable:
+            return self._ask(_GET_ACL, values.path_flag(self.chroot, path, None), path, values.acls_and_stat)
+        return self._read(records.GetAcl(self._full(path)), path, values.acls_and_stat, None)
 
     def get_ephemerals(self, path: str = "/", linearizable: bool | None = None, *, timeout: float | None = None) -> list[str]:
         """The paths of this session's ephemeral znodes that begin with a path."""

@@ -24,6 +24,7 @@ of sessions do not touch the values.  A reader may be a moment behind, and never
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
@@ -32,7 +33,7 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.values import check_function
 from fastzk.data import ACL, AUTH_IDS, OPEN_ACL_UNSAFE, ZnodeStat
-from fastzk.defs import Perms
+from fastzk.defs import ANY_VERSION, Perms
 from fastzk.errors import BadVersionError, NoNodeError
 from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import checked_client
@@ -89,9 +90,16 @@ class Configuration:
     def write(self, values: Mapping[str, Any], version: int) -> Settings:
         """Puts these in the place of all values, if those still have the version that was read; gives what is there then.
 
-        Raises BadVersionError when somebody was faster: nothing is changed then.  TypeError or ValueError for what JSON cannot say.
-        After a ConnectionLoss nobody knows whether it was done; read() tells."""
+        version: -1 is any.  Raises BadVersionError when somebody was faster: nothing is changed then.  TypeError or ValueError for
+        what JSON cannot say.  After a ConnectionLoss nobody knows whether it was done; read() tells."""
         data = json.dumps(dict(values), allow_nan=False, sort_keys=True).encode()
+        while version == ANY_VERSION:
+            stat = self.client.exists(self.path)
+            with suppress(BadVersionError):
+                return self._write(data, 0 if stat is None else stat.version)
+        return self._write(data, version)
+
+    def _write(self, data: bytes, version: int) -> Settings:
         while True:
             acl = self.client.get_acls_async(self.path)
             entries = self._entries()
@@ -174,7 +182,9 @@ class Configuration:
         except NoNodeError:
             raise NoNodeError(f"version {version} of {self.path} is not kept any more, or never was") from None
 
-        return self._update(lambda values: dict(old))
+        with suppress(ValueError):  # somebody has written something else there
+            return self._update(lambda values: dict(old))
+        return self.write(old, ANY_VERSION)
 
     def watch(self, function: Callable[[Settings], object]) -> DataWatch:
         """Has a function called with the values, now and after each change, for good; what changes several times in a moment may be
