@@ -442,3 +442,26 @@ def test_who_waits_is_told_of_the_end(native_hosts: tuple[str, str], clients: Cl
                 await task
 
     asyncio.run(story())
+
+
+def test_a_watch_goes_on_when_its_function_awaits_what_was_cancelled(tell: Tell) -> None:
+    async def story(client: AsyncClient) -> None:
+        told: asyncio.Queue[bytes | None] = asyncio.Queue()
+        reported: list[BaseException] = []
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.append(context["exception"]))
+        cancelled = asyncio.get_running_loop().create_future()
+        cancelled.cancel()
+
+        async def on_data(data: bytes | None, stat: ZnodeStat | None) -> None:
+            told.put_nowait(data)
+            await (cancelled if data is None else asyncio.Event().wait())
+
+        watch = DataWatch(client, "/watched", on_data)
+        assert await told.get() is None
+        await client.create("/watched", b"1")
+        assert await told.get() == b"1"
+        watch.stop()
+        await asyncio.wait([watch._task])
+        assert [type(error) for error in reported] == [asyncio.CancelledError], "to be stopped is no fault"
+
+    tell(story)

@@ -4,6 +4,7 @@ Method: clients against a real worker and a whole node.  A session is ended by a
 
 import queue
 import socket
+import sys
 from typing import Any
 
 import pytest
@@ -12,7 +13,7 @@ from kazoo.client import KazooClient
 from fastzk import Client
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
-from fastzk.recipes import ChildrenWatch, DataWatch, Party
+from fastzk.recipes import ChildrenWatch, DataWatch, Lock, Party, TreeCache
 from fastzk.testing.ensemble import wait_for
 
 WAIT_S = 20.0
@@ -161,3 +162,33 @@ def test_a_stopped_watch_leaves_nothing_at_the_server(clients: Clients, native_h
     DataWatch(clients[0], "/parent", lambda data, _: False)
     wait_for(lambda: watches_at(native_hosts[1]) == 0, WAIT_S, "none of who has enough, either")
     assert told.qsize() == 3, "a function hears nothing of its end"
+
+
+def test_a_membership_ends_with_its_client_s_life_and_can_begin_again(clients: Clients) -> None:
+    party = Party(clients[0], "/members", "a")
+    party.join()
+    clients[0].restart()
+    assert (party.participating, list(party)) == (False, [])
+    party.join()
+    assert (party.participating, list(party)) == (True, ["a"])
+
+
+def test_a_function_that_exits_takes_no_other_one_s_turn(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:
+    """SystemExit is no Exception, and would end the thread without a word."""
+    client = clients[0]
+    told: queue.Queue[Any] = queue.Queue()
+    lock, tree = Lock(client, "/lock"), TreeCache(client, "/tree")
+    for listen in (lock.add_listener, tree.listen):
+        listen(sys.exit)
+        listen(told.put)
+    client.exists("/tree", watch=sys.exit)
+    client.create("/tree")
+    client.exists("/later", watch=told.put)
+    client.create("/later")
+    assert told.get(timeout=WAIT_S).path == "/later"
+    assert "SystemExit" in caplog.text
+    with lock:
+        client.delete(lock.znode)
+        assert told.get(timeout=WAIT_S).path == "/lock"
+    with tree:
+        assert told.get(timeout=WAIT_S).event_data.path == "/tree"

@@ -231,7 +231,7 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         self.stop()
 
     def restart(self) -> None:
-        """Ends the session and starts a new one.  Raises ClientTimeoutError."""
+        """stop() and start(): a new session, without the watches and memberships of the old one.  Raises ClientTimeoutError."""
         self.stop()
         self.start()
 

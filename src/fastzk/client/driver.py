@@ -402,8 +402,8 @@ class Callbacks:
                 given.close()
                 _log.error("%r is async, and was not run: an AsyncClient would await it", function)
             return given
-        except Exception:
-            # The user's function, the user's mistake: it must not take the next one's turn away.
+        except BaseException:
+            # The user's function, the user's mistake, a sys.exit() too: it must not take the next one's turn away.
             _log.exception("%r failed", function)
             return None
         finally:

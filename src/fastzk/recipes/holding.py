@@ -61,7 +61,7 @@ class LossListeners:
         for listener in list(self._listeners):
             try:
                 listener(loss)
-            except Exception:
+            except BaseException:
                 # The others have a right to know.
                 _log.exception("listener %r failed", listener)
 

@@ -31,7 +31,7 @@ class Party:
 
     @property
     def participating(self) -> bool:
-        """True from join() to leave()."""
+        """True from join() to leave(), or until the client is stopped."""
         return self._presence.is_wanted
 
     def join(self) -> None:

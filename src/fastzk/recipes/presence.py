@@ -1,7 +1,7 @@
 """An ephemeral znode that stays for as long as its owner wants it, through the end of sessions.
 
 Rule: after the end of a session it is made again, as soon as there is a server; also when somebody else has removed it.
-Rule: nothing is made behind the back of leave().
+Rule: nothing is made behind the back of leave(), nor after the client was stopped: that is a leave(), too.
 
 All but the first steps run on the client's callback thread."""
 
@@ -26,7 +26,13 @@ class Presence:
         self._znode = znode
         self._data = data
         self._lock = threading.RLock()
-        self.is_wanted = False
+        self._is_wanted = False
+        self._life: object = None  # of the client, in which it was wanted
+
+    @property
+    def is_wanted(self) -> bool:
+        """True from enter() to leave(), or until the client is stopped."""
+        return self._is_wanted and self._life is self._client._driver
 
     def enter(self) -> None:
         """Makes it, with the parents that are missing.  Does nothing when it was made.  Raises what create() does."""
@@ -34,16 +40,16 @@ class Presence:
             with self._lock:
                 if self.is_wanted:
                     return
-                self.is_wanted = True
+                self._is_wanted, self._life = True, self._client._driver
             with_parents(self._client, self._znode, lambda: self._enter(makepath=False).get())
         except NodeExistsError:  # the callback thread was quicker, as it heard of the last leave()
             return
         except FastzkError:
-            self.is_wanted = False
+            self._is_wanted = False
             raise
         except BaseException:  # Ctrl-C, or the end of a lead: it may be there
             with self._lock:
-                self.is_wanted = False
+                self._is_wanted = False
             delete_later(self._client, self._znode)
             raise
 
@@ -51,7 +57,7 @@ class Presence:
         """Removes it; False when it was not there."""
         try:
             with self._lock:
-                self.is_wanted = False
+                self._is_wanted = False
             return delete_surely(self._client, self._znode)
         except BaseException:  # Ctrl-C, or the end of a lead
             if not self.is_wanted:

@@ -275,7 +275,9 @@ class TreeCache:
         for listener in list(self._listeners):
             try:
                 listener(TreeEvent(event_type, data))
-            except Exception:
+            except BaseException as error:
+                if not (isinstance(error, Exception) or self.client.is_calling_back):
+                    raise  # a Ctrl-C, in a start() that fails
                 # The copy must go on, and the others have a right to know.
                 _log.exception("listener %r failed", listener)
 

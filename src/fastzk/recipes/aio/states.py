@@ -62,7 +62,9 @@ class _Watch(ABC, Generic[_T]):
                         given = func(*state) if isinstance(state, tuple) else func(state)
                         if (await given if asyncio.iscoroutine(given) else given) is False:
                             return
-                    except Exception as error:
+                    except (Exception, asyncio.CancelledError) as error:
+                        if self._task is not None and self._task.cancelling():  # else it has awaited what was cancelled
+                            raise
                         report(func, error)
 
     async def __aiter__(self) -> AsyncGenerator[_T, None]:
