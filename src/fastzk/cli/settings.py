@@ -16,11 +16,13 @@ from fastzk.cli.connection import Connection, pass_connection
 def show(connection: Connection, data_dir: Path) -> None:
     """What the node of DATA_DIR was started with, and where each value comes from."""
     from fastzk.node.process.settings import read_settings
+    from fastzk.storage.data_directory import one_below
+    from fastzk.storage.disk import RealDisk
 
     try:
         settings = read_settings(data_dir)
     except FileNotFoundError:
-        raise click.ClickException(f"{data_dir}: no node has been started here") from None
+        raise click.ClickException(f"{data_dir}: no node has been started here{one_below(RealDisk(), str(data_dir))}") from None
     widths = [max(map(len, column)) for column in list(zip(*settings, strict=True))[:2]]
     lines = (f"{option:{widths[0]}}  {value:{widths[1]}}  {origin}" for option, value, origin in settings)
     connection.say([each._asdict() for each in settings], "\n".join(lines))

@@ -42,6 +42,7 @@ from fastzk.storage.vote import VOTE_NAME, VoteDamaged, VoteFile
 
 FORMAT_VERSION = 2  # of a directory that is made
 STAMPED_FORMAT = 3
+DATA_NAME = "fastzk"  # of the data directory in a zoo.cfg's dataDir, beside ZooKeeper's own files
 IDENTITY_NAME = "identity"
 MEMBERS_NAME = "members"
 RULES_NAME = "rules"
@@ -153,7 +154,7 @@ def claimed(path: str) -> Iterator[None]:
     user, group = os.geteuid(), os.getegid()
     try:
         if there and not there & {IDENTITY_NAME, NEXT_NAME} and not _has_segments(RealDisk(), path):
-            raise IdentityError(_STRANGE.format(path, min(there)))
+            raise IdentityError(_STRANGE.format(path, min(there)) + one_below(RealDisk(), path))
         if user == 0 and os.path.isdir(path):
             owner = os.stat(path)
             os.setegid(owner.st_gid)
@@ -209,7 +210,17 @@ def whose(disk: Disk, path: str) -> tuple[int, int, bool]:
         return node_id, uid, False
     if disk.exists(f"{path}/{NEXT_NAME}"):
         raise IdentityError(_CUT_SHORT.format(path))
-    raise IdentityError(f"{path}: is no data directory of fastzk: it has no right {IDENTITY_NAME}, and no log")
+    raise IdentityError(
+        f"{path}: is no data directory of fastzk: it has no right {IDENTITY_NAME}, and no log{one_below(disk, path)}"
+    )
+
+
+def one_below(disk: Disk, path: str) -> str:
+    """The end of a message, for who has named a zoo.cfg's dataDir in the place of the data directory in it; else empty."""
+    with suppress(OSError):
+        if disk.exists(f"{path}/{DATA_NAME}/{IDENTITY_NAME}"):
+            return f"; {path}/{DATA_NAME} is a node's data directory"
+    return ""
 
 
 def _has_segments(disk: Disk, path: str) -> bool:
@@ -245,7 +256,9 @@ def identify(disk: Disk, path: str, node_id: int, voters: Sequence[int], members
         raise IdentityError(f"{file}: is not right, though the directory has been in use: {line[:40]!r}; {_MEMBERS_ADVICE}")
     found_id, uid = (int(former[1]), former[3]) if former else (int(match[2]), match[3]) if match else (0, b"")
     if found_id != node_id:
-        raise IdentityError(f"{path}: holds the data of node {found_id}, not of node {node_id}")
+        is_empty = not _is_used(disk, path) and is_unfounded(SoundnessFile(disk, path, found_id, int(uid, 16)))
+        unused = "; nothing is stored there yet: if that number was a mistake, empty it" if is_empty else ""
+        raise IdentityError(f"{path}: holds the data of node {found_id}, not of node {node_id}{unused}")
     identity = Identity(int(uid, 16), members)
     if former is not None:
         _upgrade(disk, path, node_id, former[2].decode(), voters, identity)
@@ -269,7 +282,7 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
         return
     if _MEMBER_IDS.findall(stored) == _MEMBER_IDS.findall(given) == [b"%d" % node_id]:
         return  # a node that is alone logs its new address by itself
-    if has_others and _is_unfounded(SoundnessFile(disk, path, node_id, identity.uid)):
+    if has_others and is_unfounded(SoundnessFile(disk, path, node_id, identity.uid)):
         file.save(given)
         identity.members = given
         identity.notes.append(f"{path}: no ensemble was founded yet, so --peers is taken as it is now")
@@ -280,7 +293,7 @@ def _load_members(disk: Disk, path: str, node_id: int, identity: Identity, has_o
         )
 
 
-def _is_unfounded(file: SoundnessFile) -> bool:
+def is_unfounded(file: SoundnessFile) -> bool:
     """Whether a directory is known to have no past, neither of an ensemble nor of a backup."""
     try:
         soundness = file.load()
@@ -442,7 +455,7 @@ def _refuse_strangers(path: str) -> None:
         text = f"{path}: holds ZooKeeper's data; `fastzk import-zookeeper {path} --data-dir NEW` makes a data directory of it"
         raise IdentityError(text)
     if strange:
-        raise IdentityError(_STRANGE.format(path, strange[0]))
+        raise IdentityError(_STRANGE.format(path, strange[0]) + one_below(RealDisk(), path))
 
 
 def _unusable(path: str, error: OSError) -> IdentityError:

@@ -25,6 +25,7 @@ cdef class Engine:
     cdef WorkerLinks _workers
     cdef Waiter _waiter
     cdef LinkedNodes _nodes
+    cdef object _first_start
     cdef object _tells
     cdef NodeCore _core
     cdef object _upgrade

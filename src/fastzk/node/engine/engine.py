@@ -22,6 +22,7 @@ from fastzk.config import Address
 from fastzk.node.admin.engine_status import EngineStatus
 from fastzk.node.admin.upgrade import Upgrade, is_upgraded
 from fastzk.node.engine.core import NodeCore
+from fastzk.node.engine.first_start import FirstStart
 from fastzk.node.engine.ports import World
 from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.engine.snapshots import SnapshotPace
@@ -32,12 +33,13 @@ from fastzk.node.process.restart import StartAnew
 from fastzk.raft.messages import AppendReply, ProtocolError, Synced
 from fastzk.raft.settings import Limits
 from fastzk.storage._pages import keep_freed, keep_one_heap
-from fastzk.storage.data_directory import check_not_replaced, check_still_there, touch
+from fastzk.storage.data_directory import check_not_replaced, check_still_there, is_unfounded, touch
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.empty_pages import EmptyPages
 from fastzk.storage.huge_pages import HugePages
 from fastzk.storage.log import LogDamaged, LogFailed
 from fastzk.storage.shm import map_aligned
+from fastzk.storage.soundness import SoundnessFile
 from fastzk.transport._ack_sender import AckSender
 from fastzk.transport._waiter import Waiter
 from fastzk.transport.peer_links import Links
@@ -141,6 +143,9 @@ class Engine:
         keep_one_heap()  # before there are threads, whose work is not to allocate
         self._waiter = Waiter()
         self._nodes = LinkedNodes(setup, incarnation, self._waiter)
+        self._first_start = FirstStart(config.node_id)
+        if self._nodes.links is not None and len(config.peers) == 1 and _is_unfounded(setup):
+            self._first_start.listen_alone(self._nodes.links, self._waiter)
         region = map_aligned(setup.arena_fd, limits.ARENA_BYTES, is_writable=True)
         arena = Arena.create(region)
         self._tells = EngineStatus(setup, arena)
@@ -308,9 +313,12 @@ class Engine:
             except WireError as error:
                 links.complain(f"node {sender}", error)
                 continue
-            if type(message) is Present and self._core.rejoining.is_foreign(message):
-                links.shut_out(sender)
-                foreign += (sender,)
+            if type(message) is Present:
+                if self._first_start.holds_back(message, self._core.rejoining.soundness, links):
+                    continue
+                if self._core.rejoining.is_foreign(message):
+                    links.shut_out(sender)
+                    foreign += (sender,)
             heard.append((sender, message))
         return [each for each in heard if each[0] not in foreign] if foreign else heard
 
@@ -363,6 +371,10 @@ class Engine:
         mode = MODES.get(status.role, "looking")
         zxid = self._core.machine.applied_zxid
         os.write(self._ready_fd, f"{mode}, epoch {self._core.peer.epoch:#x}, zxid {zxid:#x}\n".encode())
+
+
+def _is_unfounded(setup: EngineSetup) -> bool:
+    return is_unfounded(SoundnessFile(RealDisk(), str(setup.config.data_dir), setup.config.node_id, setup.uid))
 
 
 def _on_touched(error: Exception | None) -> None:

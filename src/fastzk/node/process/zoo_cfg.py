@@ -23,6 +23,7 @@ from fastzk.node.process.zoo_keys import meant, row_of
 from fastzk.node.process.zoo_result import Fate, Remark, ZooCfg
 from fastzk.node.process.zoo_variables import are_given, number_of, settings_of_variables
 from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, read_super_digest
+from fastzk.storage.data_directory import DATA_NAME
 from fastzk.text_files import text_of
 
 # The bytes of a file; None when there is none.
@@ -30,7 +31,6 @@ Read = Callable[[str], bytes | None]
 
 ANY_HOST = "0.0.0.0"
 _ANY_HOSTS = (ANY_HOST, "::")
-DATA_NAME = "fastzk"  # in dataDir, beside ZooKeeper's own files
 TICK_TIME_MS = 3000  # ZooKeeper's, where the file says nothing
 SNAPSHOTS_KEPT_MIN = 3
 ADMIN_PORT, METRICS_PORT = "8080", "7000"  # ZooKeeper's, too
