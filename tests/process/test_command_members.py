@@ -3,6 +3,7 @@
 Method: two real nodes; what `fastzk config` prints, saved by editors and shortened, given back to `fastzk reconfig -file`."""
 
 import codecs
+import re
 import shutil
 import socket
 import subprocess
@@ -72,6 +73,7 @@ def test_who_keeps_the_members_from_changing_is_named(ensemble: GrowingEnsemble,
     told = fastzk(tmp_path, "reconfig", "-add", absent, code=1, **me).stderr
     assert f"the members stay as they are: {absent}" in told
     assert "did not come" in told
+    assert re.search(rf"node {node.number} at \S+ did not get level: it has acknowledged nothing", ensemble.leader().log_tail())
 
 
 def test_who_interrupts_a_change_is_told_that_it_goes_on(ensemble: GrowingEnsemble, tmp_path: Path) -> None:
@@ -98,6 +100,13 @@ def test_who_interrupts_a_change_is_told_that_it_goes_on(ensemble: GrowingEnsemb
         assert "a change of members is under way" in fastzk(tmp_path, "finalize", code=1, **me).stderr
         terminal.expect(pexpect.EOF)
         wait_for(lambda: not is_under_way(), 60, "the change to be given up")
+
+
+def test_status_says_when_more_servers_were_named_than_are_members(disk: Path, tmp_path: Path) -> None:
+    with GrowingEnsemble(1, disk) as alone:
+        for others, is_said in (("", False), (f",127.0.0.1:{free_ports(1)[0]}", True)):
+            told = fastzk(tmp_path, "-s", alone.native_hosts + others, "status", "--wait", "20").stderr
+            assert ("2 servers were named, and this ensemble has only 1" in told) == is_said
 
 
 def test_status_tells_of_a_member_that_has_never_run(ensemble: GrowingEnsemble, tmp_path: Path) -> None:

@@ -184,6 +184,14 @@ def test_nonsense_is_dropped(pair: Pair, caplog: pytest.LogCaptureFixture) -> No
     assert "dropped a message on the ensemble port" in caplog.text
 
 
+def test_a_node_that_hears_its_own_number_says_so(pair: Pair, caplog: pytest.LogCaptureFixture) -> None:
+    with bare(pair) as dealer:
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 2, 1, 0, 7, 1), b"says it is the receiver"])
+        dealer.send_multipart([HEAD.pack(MAGIC, VERSION, 0, 1, 1, 0, 7, 1), b"sense"])
+        assert pair.receive(pair.two, 1) == [(1, [b"sense"])]
+    assert "from node 2: that is this node's own number" in caplog.text
+
+
 def test_the_members_may_change(pair: Pair) -> None:
     """Whom we talk to is what we were told; who has our history is listened to, whether we know of it or not."""
     pair.two.history = 7

@@ -113,8 +113,11 @@ class _NotToldYet(click.ClickException):
 
 
 def _tell_unasked(connection: Connection) -> None:
-    """Of those that have no row: observers, and by ZooKeeper's protocol voters, too."""
+    """Of those that have no row: observers, by ZooKeeper's protocol voters, too, and servers that are no members."""
     ports = _ports(connection)
+    if 0 < len(ports) < (named := len(set(connection.place.hosts()[0]))):
+        others = "if the others run, they may have another tree.  `fastzk status HOST:2181...` asks each"
+        click.echo(f"fastzk: {named} servers were named, and this ensemble has only {len(ports)}: {others}", err=True)
     if any(ports.values()) and (unasked := [str(member.node_id) for member, port in ports.items() if port is None]):
         why = "name no such port for clients, as before their first start"
         click.echo(f"fastzk: not all were asked, since some {why}: node {', '.join(unasked)}", err=True)

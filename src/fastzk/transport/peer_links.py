@@ -461,6 +461,11 @@ class Links:
         """Logs what makes no sense."""
         self._complaints.say(f"dropped a message on the ensemble port, from {sender}: {reason}", time.monotonic())
 
+    def _complain_of_head(self, head: LinkHead, *, is_own: bool) -> None:
+        what = f"magic {head.magic:#x}, version {head.version}: not a node of this ensemble and version"
+        own = "that is this node's own number: two nodes have one --id, or another member was given this one's address"
+        self.complain(f"node {head.sender}", own if is_own else what)
+
     def _accept(self, connection: Connection, message: Sequence[bytes], now_s: float) -> int:
         """The sender of a message whose head is good and new, else 0."""
         head = self._head_heard
@@ -470,8 +475,7 @@ class Links:
             return 0
         sender, history = head.sender, head.history
         if not is_head or not 1 <= sender <= NODE_ID_MAX or sender == self._node_id:
-            what = f"magic {head.magic:#x}, version {head.version}: not a node of this ensemble and version"
-            self.complain(f"node {sender}", what)
+            self._complain_of_head(head, is_own=is_head and sender == self._node_id)
             return 0
         if connection.speaks_for != sender and not self._may_speak(connection, sender):
             return 0

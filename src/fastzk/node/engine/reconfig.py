@@ -384,8 +384,14 @@ class ReconfigDriver:
             self._caught, self._deadline_ms = caught, now_ms + limits.CATCH_UP_MS_MAX
         if now_ms < self._deadline_ms or not self._ensemble.is_free:
             return False
-        missing = ", ".join(str(each) for each in new if counted[each] < self._target_index)
-        return self._give_up(now, f"nodes {missing or 'enough'} did not get level")
+        late = [self._why_late(each, wanted) for each in new if counted[each] < self._target_index]
+        return self._give_up(now, "; ".join(late) or "too few of the voters that there would be answer")
+
+    def _why_late(self, node_id: int, wanted: Members) -> str:
+        node = f"node {node_id} at {wanted.addresses[node_id]} did not get level"
+        if matched := self._ensemble.matched(node_id):
+            return f"{node}: it has entry {matched} of {self._target_index}, and does not count yet"
+        return f"{node}: it has acknowledged nothing; is that the --id of who listens there, and the address in its own --peers?"
 
     def _leave_catching(self, now: Members, wanted: Members) -> bool:
         if wanted.ids("voter") == now.ids("voter"):
