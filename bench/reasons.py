@@ -33,7 +33,8 @@ REASONS = {
     "encryption": (
         "With small messages most of it is OpenSSL's way to a record, some 9,000 instructions in cold caches, four times and "
         "more for each write; with large ones it is AES, of every byte for each follower and "
-        "from each. Next: less to send, since a follower is sent its own clients' writes, too."
+        "from each: a ninth of the two cores with OpenSSL 3.0, so the faster the rest is, the lower the ratio. "
+        "Next: less to send, since a follower is sent its own clients' writes, too."
     ),
     "one read": (
         "Both cores sleep between two requests, and most of such a request is the time a sleeping core takes to wake, which "
