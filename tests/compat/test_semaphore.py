@@ -2,16 +2,17 @@
 
 Method: clients against a real worker and a whole node, with kazoo's own semaphore at the same path."""
 
+import asyncio
 import threading
 from collections.abc import Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
 from kazoo.client import KazooClient
 
-from fastzk import Client
+from fastzk import AsyncClient, Client
 from fastzk.errors import CancelledError, LockTimeout
-from fastzk.recipes import Barrier, Semaphore
+from fastzk.recipes import Barrier, Semaphore, aio
 from fastzk.testing.ensemble import wait_for
 
 WAIT_S = 20.0
@@ -113,3 +114,27 @@ def test_who_waits_goes_on_when_somebody_removes_the_semaphore(clients: Clients,
         removal.delete("/leases")
     assert asked.result(WAIT_S) is True
     assert clients[1].get("/leases")[0] == b"1"
+
+
+def test_a_thread_that_has_lost_its_lease_gives_back_no_other_one_s(clients: Clients) -> None:
+    shared, other = (Semaphore(client, "/leases") for client in clients)
+    with ThreadPoolExecutor(1) as second:
+        with shared:
+            clients[0].delete("/leases/" + clients[0].get_children("/leases")[0])
+            assert second.submit(shared.acquire).result(WAIT_S)
+        assert other.acquire(blocking=False) is False
+    assert shared.release(), "who has none gives back another one's"
+    assert other.acquire(blocking=False) is True
+
+
+def test_nor_does_a_task(clients: Clients, tell: Callable[..., None]) -> None:
+    async def story(client: AsyncClient) -> None:
+        shared, other = aio.Semaphore(client, "/leases"), aio.Semaphore(client, "/leases")
+        async with shared:
+            await client.delete("/leases/" + (await client.get_children("/leases"))[0])
+            assert await asyncio.create_task(shared.acquire())
+        assert await other.acquire(blocking=False) is False
+        assert await shared.release()
+        assert await other.acquire(blocking=False) is True
+
+    tell(story)

@@ -39,21 +39,23 @@ from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_o
 
 
 class Semaphore:
-    """A number of leases (kazoo: Semaphore).  Each acquire() takes one more, each release() gives the newest one back."""
+    """A number of leases (kazoo: Semaphore).  Each acquire() takes one more, each release() gives the newest one back.
+
+    Threads may share it: one that has taken leases gives back its own, for these may be lost while another one's are not."""
 
     def __init__(self, client: Client, path: str, identifier: Identifier = None, max_leases: int = 1) -> None:
         """max_leases: the same for all who use the path.  identifier: what lease_holders() shows."""
         check_type("max_leases", max_leases, int)
         if max_leases < 1:
             raise ValueError(f"a semaphore with {max_leases} leases lets nobody in")
-        path_or_chroot(path)
+        self._line_path = f"{path_or_chroot(path)}-__lock__"
         self.client = checked_client(client)
         self.path = path
         self.max_leases = max_leases
         self._identifier = data_of(identifier)
         # Of each acquire() that waits, its place in the line.
         self._waiting: set[Lock] = set()
-        self._leases: list[Hold] = []
+        self._leases: dict[Hold, object] = {}  # with who has taken each
         self._guard = threading.Lock()  # of who changes them
         self._listeners = LossListeners()
 
@@ -80,20 +82,20 @@ class Semaphore:
         ends = time.monotonic() + timeout if timeout is not None and blocking else None
         tried: list[str] = []
         try:
-            return wait_through(self._take(tried, blocking, ends))
+            return wait_through(self._take(tried, blocking, ends, threading.current_thread()))
         except ClientTimeoutError:
             raise LockTimeout(f"no lease of {self.path} was free within {timeout} s") from None
         except BaseException:  # it may have come after the last step
             self._abandon(tried)
             raise
 
-    def take(self, blocking: bool = True, ends: float | None = None) -> Steps[bool]:
-        """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised."""
-        return self._take([], blocking, ends)
+    def take(self, blocking: bool = True, ends: float | None = None, owner: object = None) -> Steps[bool]:
+        """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised.  owner: for release()."""
+        return self._take([], blocking, ends, owner)
 
-    def _take(self, tried: list[str], blocking: bool, ends: float | None) -> Steps[bool]:
+    def _take(self, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
         """tried: takes the path of each lease before it is asked for."""
-        line = Lock(self.client, f"{self.path}-__lock__", self._identifier)
+        line = Lock(self.client, self._line_path, self._identifier)
         pauses = Pauses(self.client)
         try:
             self._waiting.add(line)
@@ -101,7 +103,7 @@ class Semaphore:
                 try:
                     self._agree(ends)
                     is_first = yield from line.take(blocking, ends)
-                    is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends))
+                    is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends, owner))
                     line.give_back()
                     return is_taken
                 except (ConnectionLoss, SessionExpiredError, NoNodeError) as error:
@@ -122,20 +124,27 @@ class Semaphore:
         with self._guard:
             for lease in [each for each in self._leases if each.path in tried]:
                 lease.end()
-                self._leases.remove(lease)
+                del self._leases[lease]
         for path in tried:
             delete_later(self.client, path)
         tried.clear()
 
-    def release(self) -> bool:
-        """Gives a lease back; False when there is none.  Without a connection it is done as soon as there is one."""
+    def release(self, *, owner: object = None) -> bool:
+        """Gives a lease back; False when there is none.  Without a connection it is done as soon as there is one.
+
+        owner: as take() was told, in the place of this thread."""
+        owner = owner or threading.current_thread()
         lease = None
         try:
             with self._guard:
                 if not self._leases:
                     return False
-                lease = self._leases[-1]
-                del self._leases[-1]
+                chosen = next(reversed(self._leases))
+                for each, taker in self._leases.items():  # no comprehension: that is a call, in which a Ctrl-C may come
+                    if taker is owner:
+                        chosen = each
+                lease = chosen
+                del self._leases[lease]
             lease.end()
             delete_surely(self.client, lease.path)
         except BaseException:
@@ -179,7 +188,7 @@ class Semaphore:
             except BadVersionError:
                 continue  # another one was faster
 
-    def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None) -> Steps[bool]:
+    def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
         """As the first in the line.  False when none is free and nobody is to wait."""
         with line.news:
             while True:
@@ -188,14 +197,14 @@ class Semaphore:
                 taken = self.client.get_children(self.path, watch=watch, timeout=left_until(ends))
                 if len(taken) < self.max_leases:
                     tried.append(paths.join(self.path, uuid4().hex))
-                    self._make_lease(line, tried[-1], left_until(ends))
+                    self._make_lease(line, tried[-1], left_until(ends), owner)
                     return True
                 if not blocking:
                     return False
                 check_may_wait(self.client, f"all leases of {self.path} are taken")
                 yield line.news, left_until(ends)
 
-    def _make_lease(self, line: Lock, path: str, timeout_s: float | None) -> None:
+    def _make_lease(self, line: Lock, path: str, timeout_s: float | None, owner: object) -> None:
         session_id = self.client.session_id
         transaction = self.client.transaction()
         transaction.check(line.znode, ANY_VERSION)
@@ -208,5 +217,5 @@ class Semaphore:
             raise made
         lease = Hold(self.client, self.path, path, committed.zxid, session_id, self._listeners.tell)
         with self._guard:
-            self._leases.append(lease)
+            self._leases[lease] = owner
         lease.begin()

@@ -199,15 +199,17 @@ class Semaphore(Recipe[recipes.Semaphore]):
         self._listeners.remove(self.client.in_loop(listener))
 
     lease_holders = awaited(recipes.Semaphore.lease_holders)
-    release = awaited(recipes.Semaphore.release)
+
+    async def release(self) -> bool:
+        """Gives a lease back, one that this task has taken if there is one; False when there is none at all."""
+        return await self._call(self._recipe.release, owner=asyncio.current_task())
 
     async def acquire(self, blocking: bool = True) -> bool:
         """Takes a lease; gives True, or False when none is free and blocking is False.
 
         Raises ValueError when others use the path with another number of leases, and what a client's calls raise."""
-        leases = self._recipe
-        # One lease is as good as another: what is given back may be one that another task has taken here.
-        return await go(self.client, leases.take(blocking), lambda is_taken: is_taken and leases.release())
+        leases, task = self._recipe, asyncio.current_task()
+        return await go(self.client, leases.take(blocking, owner=task), lambda is_taken: is_taken and leases.release(owner=task))
 
     async def __aenter__(self) -> None:
         await self.acquire()
