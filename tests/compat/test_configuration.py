@@ -179,3 +179,37 @@ def test_the_holder_of_a_lock_changes_values_only_while_he_has_it(clients: Clien
         with pytest.raises(LockLostError):
             config.update(port=2)
     assert config.read().values == {"port": 1}
+
+
+@pytest.mark.parametrize("is_there", [False, True])
+def test_a_change_is_not_made_over_other_values_of_the_same_version(clients: Clients, is_there: bool) -> None:
+    config = Configuration(clients[0], "/config")
+    if is_there:
+        config.update(host="old")
+
+    def change(values: Values) -> None:
+        if values.get("host") != "new":
+            clients[0].delete("/config", recursive=True)
+            clients[0].create("/config", b'{"host": "new"}')
+            if is_there:
+                clients[0].set("/config", b'{"host": "new"}')
+        values["port"] = 1
+
+    assert config.update(change).values == {"host": "new", "port": 1}
+
+
+def test_a_copy_whose_versions_begin_again_can_be_changed(clients: Clients) -> None:
+    clients[0].create("/copy", b'{"port": 2}')
+    for version in (1, 2):
+        clients[0].create(f"/copy/{version:010d}", b'{"port": %d}' % version)
+    clients[0].create("/copy/8080", b"somebody else's")
+    config = Configuration(clients[0], "/copy")
+    config.update(port=3)
+    assert clients[0].exists("/copy/8080")
+    assert [settings[:2] for settings in config.history()] == [(1, {"port": 3})]
+
+
+def test_true_is_another_value_than_one(clients: Clients) -> None:
+    config = Configuration(clients[0], "/config")
+    config.update(is_on=1)
+    assert config.update(is_on=True).values["is_on"] is True

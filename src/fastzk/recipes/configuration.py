@@ -23,6 +23,7 @@ It is on a quorum's disks, with its entry in the history, when the call returns;
 of sessions do not touch the values.  A reader may be a moment behind, and never goes back."""
 
 import json
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
@@ -39,6 +40,7 @@ from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import checked_client
 
 _NOTHING: Mapping[str, Any] = {}
+_ENTRY = re.compile("[0-9]{10}")  # other children are not of the history
 
 
 class Settings(NamedTuple):
@@ -69,6 +71,15 @@ def _mappings_in(value: Any) -> Iterator[dict[str, Any]]:
         yield from _mappings_in(part)
 
 
+def _encoded(values: Mapping[str, Any]) -> bytes:
+    return json.dumps(dict(values), allow_nan=False, sort_keys=True).encode()
+
+
+def _mark_of(stat: ZnodeStat | None) -> int:
+    """What tells values apart where versions do not: those of a znode that is made anew begin again."""
+    return stat.mzxid if stat is not None and stat.data_length else 0
+
+
 class Configuration:
     """The values below one path.  What JSON can say comes back with its type."""
 
@@ -82,36 +93,45 @@ class Configuration:
 
     def read(self) -> Settings:
         """The values now; none, of version 0, when nothing was written yet.  Raises ValueError when the znode holds others."""
+        return self.settings_of(*self._read())
+
+    def _read(self) -> tuple[bytes | None, ZnodeStat | None]:
         try:
-            return self.settings_of(*self.client.get(self.path))
+            return self.client.get(self.path)
         except NoNodeError:
-            return self.settings_of(None, None)
+            return None, None
 
     def write(self, values: Mapping[str, Any], version: int) -> Settings:
         """Puts these in the place of all values, if those still have the version that was read; gives what is there then.
 
         version: -1 is any.  Raises BadVersionError when somebody was faster: nothing is changed then.  TypeError or ValueError for
         what JSON cannot say.  After a ConnectionLoss nobody knows whether it was done; read() tells."""
-        data = json.dumps(dict(values), allow_nan=False, sort_keys=True).encode()
+        data = _encoded(values)
         while version == ANY_VERSION:
             stat = self.client.exists(self.path)
             with suppress(BadVersionError):
                 return self._write(data, 0 if stat is None else stat.version)
         return self._write(data, version)
 
-    def _write(self, data: bytes, version: int) -> Settings:
+    def _write(self, data: bytes, version: int, mark: int | None = None) -> Settings:
+        """mark: the _mark_of() what was read, which must still be there."""
         while True:
-            acl = self.client.get_acls_async(self.path)
+            asked = self.client.get_acls_async(self.path)
             entries = self._entries()
-            transaction = self.client.transaction()
-            transaction.set_data(self.path, data, version)
             try:
-                transaction.create(self._entry(version + 1), data, self._acl_of_entry(acl.get()[0]))
+                acl, stat = asked.get()
             except NoNodeError:
                 self.client.ensure_path(self.path)  # it is the first time
                 continue
-            for name in entries[: max(0, len(entries) + 1 - self._versions_kept)]:
+            if mark is not None and mark != _mark_of(stat):
+                raise BadVersionError(self.path)
+            transaction = self.client.transaction()
+            transaction.set_data(self.path, data, version)
+            # Later ones are of the znode that this one is a copy of.
+            earlier = [name for name in entries if int(name) <= version]
+            for name in earlier[: max(0, len(earlier) + 1 - self._versions_kept)] + entries[len(earlier) :]:
                 transaction.delete(paths.join(self.path, name))
+            transaction.create(self._entry(version + 1), data, self._acl_of_entry(acl))
             try:
                 stat, *_ = transaction.commit(check=True)
                 return self.settings_of(data, stat)
@@ -149,17 +169,19 @@ class Configuration:
 
     def _update(self, change: Callable[[dict[str, Any]], object]) -> Settings:
         while True:
-            before = self.read()
+            data, stat = self._read()
+            before = self.settings_of(data, stat)
             values = deepcopy(before.values)
             own = list(_mappings_in(values))
             made = change(values)
             # Not one that was there: `lambda values: values.pop("db")` gives what it removes.
             if isinstance(made, Mapping) and not any(made is each for each in (*own, *_mappings_in(values))):
                 values = dict(made)
-            if values == before.values:
+            data = _encoded(values)
+            if data == json.dumps(before.values, sort_keys=True).encode():  # to Python True is 1
                 return before
             try:
-                return self.write(values, before.version)
+                return self._write(data, before.version, _mark_of(stat))
             except BadVersionError:
                 continue
 
@@ -216,6 +238,6 @@ class Configuration:
     def _entries(self) -> list[str]:
         """The names of the versions that are kept, the oldest first."""
         try:
-            return sorted(filter(str.isdigit, self.client.get_children(self.path)))
+            return sorted(filter(_ENTRY.fullmatch, self.client.get_children(self.path)))
         except NoNodeError:
             return []
