@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
-from fastzk import Client
+from fastzk import AsyncClient, Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, OPEN_ACL_UNSAFE, Id, make_digest_acl
 from fastzk.defs import Perms
 from fastzk.errors import ConnectionLoss, InvalidPathError, NoAuthError, NodeExistsError
-from fastzk.recipes import Counter, LockingQueue, Queue
+from fastzk.recipes import Counter, LockingQueue, Queue, aio
 from fastzk.testing.ensemble import wait_for
 from support.cutting import Fate, FrameCutter
 from support.engine import TinyEngine
@@ -190,6 +190,22 @@ def test_who_has_an_item_of_a_queue_that_was_made_anew_leaves_the_new_one_alone(
     assert second.get(timeout=WAIT_S) == b"new"
     assert getattr(first, call)() is False
     assert second.consume() is True
+
+
+def test_so_does_who_gives_his_item_back_without_waiting(clients: Clients, tell: Callable[..., None]) -> None:
+    async def story(client: AsyncClient) -> None:
+        second = LockingQueue(clients[1], "/queue")
+        second.put(b"old")
+        async with contextlib.aclosing(aiter(aio.LockingQueue(client, "/queue"))) as items:
+            assert await anext(items) == b"old"
+            clients[1].delete("/queue", recursive=True)
+            second.put(b"new")
+            assert second.get(timeout=WAIT_S) == b"new"
+        for _ in range(3):  # behind a look, and what may come of it
+            await client.set("/queue", b"")
+        assert second.consume() is True
+
+    tell(story)
 
 
 def test_who_lost_an_item_to_kazoo_leaves_it_alone(clients: Clients, kazoo: KazooClient) -> None:

@@ -2,8 +2,9 @@
 
 Rule: whoever reserves an item also raises its version, in one transaction, and removes that version only.  So one who slept through
 the end of his session cannot remove what another has taken over: consume() tells him.
-Rule: who can wait looks whose the reservation is before he ends it.  Names and versions begin again in a queue that is made anew,
-and kazoo's takers raise none.
+Rule: a taker looks whose the reservation is before he ends it.  Names and versions begin again in a queue that is made anew,
+and kazoo's takers raise none.  Only a release without a connection does not look, so that it comes before the client's next call:
+at worst an item is then done twice.
 Rule: an item belongs to whom it was given.  As long as nobody asks while another one has an item, all who call are taken for one: a
 thread of a pool may finish what another one has got."""
 
@@ -182,31 +183,30 @@ class Taker:
 
     def release_later(self) -> bool:
         """The same without waiting; False when nothing is reserved."""
-        had = self.may_have
-        if self._reserved is not None:
+        item = self._reserved or self._unsure
+        if self._reserved is not None and self.client.state is ClientState.SUSPENDED:
             self._send_release(self._reserved)
-        elif self._unsure is not None:
-            self._release_if_ours(self._unsure)
+        elif item is not None:
+            self._release_if_ours(item)
         self._reserved = self._unsure = None
-        return had
+        return item is not None
 
     def _send_release(self, item: _Reserved) -> None:
         """It may be done twice: whoever has the item by then has raised its version."""
-
-        def on_failure(tried: AsyncResult[Any]) -> None:
-            if isinstance(tried.exception, ConnectionLoss):
-                when_back(self.client, partial(self._send_release, item))
-
-        self._ending(item, is_done=False).commit_async().on_failure(on_failure)
+        self._ending(item, is_done=False).commit_async().on_failure(partial(self._release_when_back, item))
 
     def _release_if_ours(self, item: _Reserved) -> None:
         def on_found(found: AsyncResult[tuple[bytes, ZnodeStat]]) -> None:
-            if isinstance(found.exception, ConnectionLoss):
-                when_back(self.client, partial(self._release_if_ours, item))
-            elif found.value is not None and found.value[0] == self._id:
+            if found.value is None:
+                self._release_when_back(item, found)
+            elif found.value[0] == self._id:
                 self._send_release(item)
 
         self.client.get_async(paths.join(self._taken, item.name), linearizable=True).rawlink(on_found)
+
+    def _release_when_back(self, item: _Reserved, tried: AsyncResult[Any]) -> None:
+        if isinstance(tried.exception, ConnectionLoss):
+            when_back(self.client, partial(self._release_if_ours, item))
 
     def _finish(self, is_done: bool) -> bool:
         try:
