@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
-from fastzk import AsyncClient, Client
+from fastzk import AsyncClient, Client, recipes
 from fastzk.client.holder import HolderClient
 from fastzk.errors import BadVersionError, NodeExistsError, NoNodeError, RuntimeInconsistency, SessionExpiredError
 from fastzk.recipes import (
@@ -316,3 +316,23 @@ def test_tasks_learn_of_their_losses(tell: Tell, clients: Clients) -> None:
         raise TimeoutError("its own")
 
     tell(story)
+
+
+def test_recipes_work_for_a_holder(clients: Clients, run: Callable[..., Future[object]]) -> None:
+    lock = Lock(clients[0], "/lock")
+    with lock:
+        holder = lock.as_holder()
+        items = recipes.LockingQueue(holder, "/queue")
+        items.put(b"x")
+        assert (items.get(timeout=5), items.consume()) == (b"x", True)
+        with recipes.Party(holder, "/party", "a") as party, recipes.TreeCache(holder, "/party") as tree:
+            assert (list(party), len(tree.get_children("/party"))) == (["a"], 1)
+        with Semaphore(holder, "/leases"), DoubleBarrier(holder, "/double", 1):
+            assert recipes.NonBlockingLease(holder, "/lease", timedelta(seconds=5))
+        assert recipes.Barrier(holder, "/barrier").wait(5)
+        recipes.Configuration(holder, "/config").watch(repr).stop()
+        counters = [recipes.Counter(holder, "/counter", 0.0) for _ in range(4)]
+        for done in [run(lambda counter: [counter.add(1.0) for _ in range(20)], each) for each in counters]:
+            done.result(20)
+        assert counters[0].value == 80
+        assert not hasattr(holder, "set_acls"), "no transaction can check it"

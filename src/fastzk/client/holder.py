@@ -17,7 +17,7 @@ sequential create may have left a znode whose name nobody heard.
 Rule: paths, arguments and results are those of a Client; what is read passes through."""
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.call import Call
@@ -41,6 +41,12 @@ _WRITES = (
     OpCode.MULTI,
 )
 
+# What recipes ask of a client besides its calls.  None of it writes to a znode.
+_OF_THE_CLIENT = frozenset(
+    {"state", "client_state", "connected", "session_id", "session_kept_until", "last_zxid", "is_calling_back", "retry"}
+    | {"add_listener", "remove_listener", "add_watch_async", "remove_watch_async"}
+)
+
 
 class Calls(Reads, Writes):
     """Those about znodes: what a Client has, and a HolderClient, too."""
@@ -61,6 +67,11 @@ class HolderClient(Calls):
         self._znode = znode
         self._is_lost = is_lost
         self._loss = loss
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self._client, name) if name in _OF_THE_CLIENT else object.__getattribute__(self, name)
 
     def set_async(self, path: str, value: bytes | None, version: int = ANY_VERSION) -> AsyncResult[ZnodeStat]:
         """As set()."""
