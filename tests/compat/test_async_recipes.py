@@ -12,8 +12,9 @@ from typing import Any, cast
 import pytest
 
 from fastzk import AsyncClient, Client, recipes
-from fastzk.data import ZnodeStat
-from fastzk.errors import ConnectionClosedError
+from fastzk.data import ACL, ANYONE_ID_UNSAFE, ZnodeStat
+from fastzk.defs import Perms
+from fastzk.errors import ConnectionClosedError, NoAuthError
 from fastzk.recipes.aio import (
     Barrier,
     ChildrenWatch,
@@ -463,5 +464,43 @@ def test_a_watch_goes_on_when_its_function_awaits_what_was_cancelled(tell: Tell)
         watch.stop()
         await asyncio.wait([watch._task])
         assert [type(error) for error in reported] == [asyncio.CancelledError], "to be stopped is no fault"
+
+    tell(story)
+
+
+def test_a_watch_goes_on_when_a_group_of_tasks_fails_in_its_function(tell: Tell) -> None:
+    """Python 3.11 leaves the task counted as cancelled."""
+
+    async def story(client: AsyncClient) -> None:
+        reported: asyncio.Queue[BaseException] = asyncio.Queue()
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.put_nowait(context["exception"]))
+
+        async def fail(data: bytes | None) -> None:
+            raise OSError(data)
+
+        async def on_data(data: bytes | None, stat: ZnodeStat | None) -> None:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(fail(data))
+
+        watch = DataWatch(client, "/watched", on_data)
+        assert "OSError(None)" in repr(await reported.get())
+        await client.create("/watched", b"1")
+        assert "OSError(b'1')" in repr(await reported.get())
+        watch.stop()
+
+    tell(story)
+
+
+def test_a_watch_that_may_not_read_says_so(tell: Tell) -> None:
+    async def story(client: AsyncClient) -> None:
+        reported: asyncio.Queue[BaseException] = asyncio.Queue()
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.put_nowait(context["exception"]))
+        await client.create("/closed", acl=[ACL(Perms.ALL & ~Perms.READ, ANYONE_ID_UNSAFE)])
+        watch = DataWatch(client, "/closed", print)
+        try:
+            assert isinstance(await reported.get(), NoAuthError)
+        finally:
+            watch.stop()
+            await client.delete("/closed")
 
     tell(story)

@@ -18,6 +18,7 @@ from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState
 from fastzk.errors import BadVersionError, ConfigurationError, InvalidPathError, NodeExistsError, NoNodeError
 from fastzk.recipes import ChildrenWatch, Configuration, DataWatch, Election, Lock, Registry, Semaphore, TreeCache, aio
+from fastzk.testing.ensemble import wait_for
 
 Clients = tuple[Client, Client]
 
@@ -288,3 +289,34 @@ def test_a_client_says_where_it_is_connected(native_hosts: tuple[str, str]) -> N
 
 def test_the_package_has_a_version() -> None:
     assert fastzk.__version__.count(".") == 2
+
+
+@pytest.mark.parametrize("path", ["app/x", "/app//x", "/app/x/"])
+def test_recipes_put_slashes_right_as_calls_do(clients: Clients, path: str) -> None:
+    client = clients[0]
+    with Semaphore(client, path), TreeCache(client, path) as tree:
+        assert Semaphore(clients[1], "/app/x").acquire(blocking=False) is False
+        client.create("/app/x/new", b"1")
+        wait_for(lambda: "new" in (tree.get_children(path) or ()), 5, "the copy to follow")
+        assert tree.get_data(f"{path}/new") == tree.get_data("/app/x/new") is not None
+    told: list[list[recipes.Instance]] = []
+    registry = Registry(client, path)
+    with registry.watch("web", told.append):
+        instance = registry.register("web", "10.0.0.1")
+        wait_for(lambda: told[-1] == [instance], 5, "the watcher to be told")
+        registry.unregister(instance)
+
+
+def test_credentials_may_come_from_an_iterator(native_hosts: tuple[str, str]) -> None:
+    with Client(native_hosts[0], auth_data=zip(["digest"], ["ada:secret"], strict=True)) as client:
+        assert "digest" in [each.scheme for each in client.whoami()]
+
+
+def test_a_tree_of_another_version_is_not_deleted(clients: Clients) -> None:
+    client = clients[0]
+    client.create("/app/a", makepath=True)
+    with pytest.raises(BadVersionError):
+        client.delete("/app", 9, recursive=True)
+    assert client.exists("/app/a")
+    assert client.delete("/app", 0, recursive=True)
+    assert client.delete("/app", 0, recursive=True), "what is missing is no fault there"

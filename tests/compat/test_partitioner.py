@@ -3,11 +3,13 @@
 Method: clients against a real worker and a whole node, with kazoo's own partitioner at the same path.  Each member is served by a
 thread as its documentation says; what it has is written down when it gets it and before it lets go."""
 
+import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
+import pytest
 from kazoo.client import KazooClient
 
 from fastzk import Client
@@ -109,3 +111,19 @@ def test_kazoos_members_and_these_divide_one_set(clients: Clients, native_hosts:
         done.result(WAIT_S)
     kazoo.stop()
     kazoo.close()
+
+
+def test_items_may_come_from_iterators(clients: Clients) -> None:
+    member = SetPartitioner(clients[0], "/shares", map(str, range(3)), lambda me, members, items: iter(items), time_boundary=0)
+    for _ in range(2):
+        assert member.wait_for_acquire(WAIT_S)
+        assert list(member) == ["0", "1", "2"]
+        member.release_set()
+    member.finish()
+
+
+def test_a_member_whose_function_exits_says_why_it_has_failed(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:
+    member = SetPartitioner(clients[0], "/shares", ITEMS, lambda *_: sys.exit("no way"), time_boundary=0)
+    assert (member.wait_for_acquire(WAIT_S), member.failed) == (False, True)
+    member.finish()
+    assert "SystemExit: no way" in caplog.text

@@ -11,8 +11,8 @@ import pytest
 from kazoo.client import KazooClient
 
 from fastzk import Client
-from fastzk.data import WatchedEvent
-from fastzk.defs import ClientState, EventType
+from fastzk.data import ACL, ANYONE_ID_UNSAFE, OPEN_ACL_UNSAFE, WatchedEvent
+from fastzk.defs import ClientState, EventType, Perms
 from fastzk.recipes import ChildrenWatch, DataWatch, Lock, Party, TreeCache
 from fastzk.testing.ensemble import wait_for
 
@@ -192,3 +192,15 @@ def test_a_function_that_exits_takes_no_other_one_s_turn(clients: Clients, caplo
         assert told.get(timeout=WAIT_S).path == "/lock"
     with tree:
         assert told.get(timeout=WAIT_S).event_data.path == "/tree"
+
+
+def test_a_member_who_may_not_come_again_knows_it(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:
+    party = Party(clients[0], "/members", "a")
+    party.join()
+    clients[0].set_acls("/members", [ACL(Perms.ALL & ~Perms.CREATE, ANYONE_ID_UNSAFE)])
+    clients[0].delete("/members/" + clients[0].get_children("/members")[0])
+    wait_for(lambda: not party.participating, 5, "it to be refused")
+    assert "cannot be made again" in caplog.text
+    clients[0].set_acls("/members", OPEN_ACL_UNSAFE)
+    with party:
+        assert list(party) == ["a"]

@@ -125,9 +125,9 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
         if connect_timeout is not None and not values.is_number(connect_timeout):
             raise ConfigurationError(f"connect_timeout {connect_timeout!r} is no time in seconds")
         super().__init__(chroot, values.checked_acl(default_acl) if default_acl else OPEN_ACL_UNSAFE, linearizable)
-        for scheme, credential in auth_data:
-            values.check_credential(scheme, credential)
         self.auth_data = list(auth_data)
+        for scheme, credential in self.auth_data:
+            values.check_credential(scheme, credential)
         # Without a server a try costs nothing; when there is one again nobody should sleep for a minute.
         self.retry = command_retry or Retry(max_tries=-1, max_delay=limits.BACKOFF_MAX_S)
         self.state = ClientState.LOST

@@ -219,9 +219,15 @@ class Writes(Caller):
 
         Of the root all goes but itself and /zookeeper, which are the servers' own.
         Raises NoNodeError (not with recursive), BadVersionError, NotEmptyError."""
-        if recursive:
-            return self._delete_recursive(values.path_to_delete(path), timeout)
-        return self.delete_async(path, version).get(timeout=timeout)
+        if not recursive:
+            return self.delete_async(path, version).get(timeout=timeout)
+        path = values.path_to_delete(path)
+        if version != ANY_VERSION:
+            look = self.transaction()
+            look.check(path, version)
+            with suppress(NoNodeError):
+                look.commit(check=True, timeout=timeout)
+        return self._delete_recursive(path, timeout)
 
     def delete_async(self, path: str, version: int = ANY_VERSION) -> AsyncResult[bool]:
         """As delete(), of a single znode."""

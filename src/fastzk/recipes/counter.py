@@ -27,6 +27,7 @@ from typing import Any, Generic, Self, TypeVar, cast
 from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
+from fastzk.client.values import path_or_chroot
 from fastzk.data import ANYONE_ID_UNSAFE, ZnodeStat
 from fastzk.defs import Perms
 from fastzk.errors import BadArgumentsError, BadVersionError, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
@@ -62,7 +63,7 @@ class Counter(Generic[Number]):
             raise TypeError("Curator's counters are whole numbers")
         self.client = checked_client(client)
         self.path = path
-        self._line = f"{path}-__line__"
+        self._line = f"{path_or_chroot(path)}-__line__"
         # numpy's numbers say more of themselves than the number.
         self._type: Callable[[Any], Number] = cast(Any, int if isinstance(default, Integral) else float)
         self.default: Number = self._type(default)
@@ -205,12 +206,16 @@ class Counter(Generic[Number]):
         try:
             data, _ = self.client.get(place.path)
         except NoNodeError:
-            raise SessionExpiredError(f"nobody knows whether {self.path} was changed: the session ended meanwhile") from None
+            why = "the session ended meanwhile, or somebody has removed its line"
+            raise SessionExpiredError(f"nobody knows whether {self.path} was changed: {why}") from None
         return self._type(data[1:].decode()) if data.startswith(_MADE) else None
 
     def _write_all(self, place: Place) -> Number | None:
         """Makes all changes that are to be made and fit; gives what that of this place has found, None if it was not made."""
-        names = filter(_SLIPS.search, self.client.get_children(self._line))
+        try:
+            names = filter(_SLIPS.search, self.client.get_children(self._line))
+        except NoNodeError:
+            return self._made(place)
         slips = [paths.join(self._line, name) for name in sorted(names, key=number_of)]
         asked = [(slip, self.client.get_async(slip)) for slip in slips if self._makes_others or slip == place.path]
         total, version = self._read()

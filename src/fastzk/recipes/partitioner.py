@@ -24,6 +24,7 @@ its.  One that is stopped for longer may not know that it has lost its items.
 
 Rule: one thread of its own takes and gives back all locks; the others only change the state."""
 
+import logging
 import os
 import socket
 import threading
@@ -41,6 +42,8 @@ from fastzk.errors import CancelledError, SessionExpiredError
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.waiting import Deadline, check_may_wait
 from fastzk.recipes.znodes import Identifier, data_of, delete_later, delete_surely, with_parents
+
+_log = logging.getLogger("fastzk.recipes")
 
 # Of an identifier, those of all members, and all items: the items that are its.  All members must use the same one.
 PartitionFunction = Callable[[str, list[str], Collection[Any]], list[Any]]
@@ -81,7 +84,7 @@ class SetPartitioner:
         self.state = PartitionState.ALLOCATING
         self.state_change_event = state_change_event or Flag()
         self._client = client
-        self._set = set
+        self._set = list(set) if isinstance(set, Iterator) else set
         self._partition_func = partition_func
         self._identifier = data_of(identifier).decode() or f"{socket.gethostname()}-{os.getpid()}"
         self._time_boundary = time_boundary
@@ -201,6 +204,8 @@ class SetPartitioner:
                 self._serve_one_division()
         except SessionExpiredError:
             pass  # the state tells it
+        except BaseException:
+            _log.exception("a member of %s has failed", self._party)
         finally:
             with self._guard:
                 self._become(PartitionState.FAILURE)
@@ -212,7 +217,7 @@ class SetPartitioner:
         members = self._settled_members()
         locks: list[Lock] = []
         try:
-            items = self._partition_func(self._identifier, members, self._set) if self.allocating else []
+            items = list(self._partition_func(self._identifier, members, self._set)) if self.allocating else []
             if all(self._take(item, locks) for item in items):
                 with self._guard:
                     is_mine = all(lock.is_acquired for lock in locks)

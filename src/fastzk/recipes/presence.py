@@ -5,6 +5,7 @@ Rule: nothing is made behind the back of leave(), nor after the client was stopp
 
 All but the first steps run on the client's callback thread."""
 
+import logging
 import threading
 from typing import Any
 
@@ -12,9 +13,11 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import KeeperState
-from fastzk.errors import ConnectionClosedError, ConnectionLoss, FastzkError, NodeExistsError, SessionExpiredError
+from fastzk.errors import ConnectionClosedError, ConnectionLoss, FastzkError, NodeExistsError, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import when_back
 from fastzk.recipes.znodes import delete_later, delete_surely, with_parents
+
+_log = logging.getLogger("fastzk.recipes")
 
 
 class Presence:
@@ -97,4 +100,11 @@ class Presence:
                 and not isinstance(error, ConnectionClosedError)
                 and (error is None or isinstance(error, SessionExpiredError))
             ):
-                self._enter(makepath=True)
+                self._enter(makepath=True).rawlink(self._on_entered_again)
+
+    def _on_entered_again(self, created: AsyncResult[Any]) -> None:
+        if not isinstance(created.exception, ConnectionLoss | SessionExpiredError | NodeExistsError | NoNodeError | None):
+            _log.error("%s cannot be made again, and is given up: %r", self._znode, created.exception)
+            self._is_wanted = False
+        elif isinstance(created.exception, NoNodeError):  # somebody is removing its parents
+            self._enter_again(None)

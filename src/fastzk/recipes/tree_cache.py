@@ -25,7 +25,7 @@ from typing import NamedTuple, Self, TypeVar
 from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
-from fastzk.client.values import check_function
+from fastzk.client.values import check_function, path_or_chroot
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import ClientState, EventType, KeeperState
 from fastzk.errors import (
@@ -82,7 +82,7 @@ class TreeCache:
         """max_depth: how far below the path, 1 being its children; what is deeper is left out.  max_znodes: a tree that has more
         ends the copy: it would be a wrong one."""
         self.client = checked_client(client)
-        self.path = path
+        self.path = path_or_chroot(path)  # as events have it
         self._max_depth = max_depth
         self._max_znodes = max_znodes
         self._listeners: list[Listener] = []
@@ -130,12 +130,12 @@ class TreeCache:
 
     def get_data(self, path: str) -> NodeData | None:
         """A znode, or None.  Raises ValueError for one outside of the copy, and the reason when it has ended."""
-        self._check(path)
+        self._check(path := path_or_chroot(path))
         return self._znodes.get(path)
 
     def get_children(self, path: str) -> frozenset[str] | None:
         """The names of a znode's children, or None when it is not there.  Raises as get_data() does."""
-        self._check(path)
+        self._check(path := path_or_chroot(path))
         return frozenset(self._names.get(path, ())) if path in self._znodes else None
 
     def __repr__(self) -> str:

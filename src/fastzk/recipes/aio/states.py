@@ -10,7 +10,7 @@ When the client is stopped, the loops raise ConnectionClosedError."""
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Callable
-from contextlib import aclosing, suppress
+from contextlib import aclosing
 from types import TracebackType
 from typing import Generic, Self, TypeVar
 
@@ -19,7 +19,7 @@ from fastzk.client.aio import AsyncClient
 from fastzk.client.event_loop import report
 from fastzk.client.values import check_function
 from fastzk.data import ZnodeStat
-from fastzk.errors import AnswerLostError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
+from fastzk.errors import AnswerLostError, ConnectionClosedError, ConnectionLoss, FastzkError, NoNodeError, SessionExpiredError
 from fastzk.recipes.aio.recipe import Recipe, check_client, until_back
 from fastzk.recipes.tree_cache import NodeData, TreeEvent
 from fastzk.recipes.waiting import News
@@ -55,17 +55,15 @@ class _Watch(ABC, Generic[_T]):
             self._task.cancel()
 
     async def _serve(self, func: Callable[..., object]) -> None:
-        with suppress(ConnectionClosedError):  # the client was stopped
+        try:
             async with aclosing(self.__aiter__()) as states:
                 async for state in states:
-                    try:
-                        given = func(*state) if isinstance(state, tuple) else func(state)
-                        if (await given if asyncio.iscoroutine(given) else given) is False:
-                            return
-                    except (Exception, asyncio.CancelledError) as error:
-                        if self._task is not None and self._task.cancelling():  # else it has awaited what was cancelled
-                            raise
-                        report(func, error)
+                    if await _told(func, state if isinstance(state, tuple) else (state,)) is False:
+                        return
+        except ConnectionClosedError:
+            return  # the client was stopped
+        except FastzkError as error:
+            report(func, error)  # nobody awaits this task
 
     async def __aiter__(self) -> AsyncGenerator[_T, None]:
         news = News()
@@ -92,6 +90,23 @@ class _Watch(ABC, Generic[_T]):
         """The state now, and a number that is another one after each change (None: there is no znode).
 
         Of what happens from now on there will be news: the watch leaves before the read does."""
+
+
+async def _told(func: Callable[..., object], arguments: tuple[object, ...]) -> object:
+    """What a function of the user gives, async or not; None when it has failed."""
+    task = asyncio.current_task()
+    assert task is not None, "a watch has one"
+    cancellations = task.cancelling()  # a TaskGroup that has failed leaves one counted
+    try:
+        given = func(*arguments)
+        return await given if asyncio.iscoroutine(given) else given
+    except asyncio.CancelledError as error:
+        if task.cancelling() > cancellations:
+            raise
+        report(func, error)  # it has awaited what was cancelled
+    except Exception as error:
+        report(func, error)
+    return None
 
 
 class DataWatch(_Watch[tuple[bytes | None, ZnodeStat | None]]):
