@@ -192,6 +192,14 @@ def test_a_node_that_hears_its_own_number_says_so(pair: Pair, caplog: pytest.Log
     assert "from node 2: that is this node's own number" in caplog.text
 
 
+def test_a_node_is_told_nothing_that_is_meant_for_another(pair: Pair, caplog: pytest.LogCaptureFixture) -> None:
+    """Two new members whose addresses were swapped acknowledged for each other, and then could not elect a leader."""
+    pair.one.set_addresses({3: pair.peers[2]})
+    pair.until(lambda: pair.one.send(3, [b"for node 3"]) or "cannot be reached" in caplog.text)
+    assert not pair.one.send(3, [b"for node 3"])
+    assert f"node 3 cannot be reached at {pair.peers[2]}, and is tried again all the time: node 2 listens there" in caplog.text
+
+
 def test_the_members_may_change(pair: Pair) -> None:
     """Whom we talk to is what we were told; who has our history is listened to, whether we know of it or not."""
     pair.two.history = 7

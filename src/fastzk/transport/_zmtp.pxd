@@ -24,6 +24,7 @@ cdef class Connection:
     cdef readonly bint is_ready     # both sides have said so: messages may be sent, until there is a fault
     cdef readonly str fault     # why it is over, None before
     cdef public int node_id     # whom this end has called; 0: it was called
+    cdef readonly bint is_mistaken  # it is over since another node than that one listens there
     cdef public bint is_known   # it is one of the ensemble's
     cdef readonly bint is_held  # a message is under way that is larger than the other side may send: trust() or refuse()
     cdef readonly bint is_refused   # it is over since one side does not take the other for who it should be
@@ -70,4 +71,5 @@ cdef class Connection:
     cdef bint take_greeting(self) except -1
     cdef bint take_frame(self, list messages) except -1
     cdef int take_command(self, const char *at, size_t size) except -1
+    cdef int take_ready(self, bytes properties) except -1
     cdef int fail(self, str why) except -1

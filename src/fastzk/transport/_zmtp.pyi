@@ -11,6 +11,7 @@ class Connection:
     is_ready: bool
     fault: str | None
     node_id: int
+    is_mistaken: bool
     is_known: bool
     is_held: bool
     is_refused: bool
@@ -35,6 +36,7 @@ class Connection:
         taken_bytes_max: int = 0,
         tls: TlsEnd | None = None,
         clear_refusal: str | None = None,
+        own_id: int = 0,
     ) -> Connection: ...
     def trust(self) -> None: ...
     def give_up(self, why: str) -> None: ...

@@ -39,6 +39,18 @@ cdef bytes property_of(bytes name, bytes value):
     return bytes([len(name)]) + name + len(value).to_bytes(4, "big") + value
 
 
+cdef bytes value_of(bytes name, bytes properties):
+    """Empty if there is no such property."""
+    cdef Py_ssize_t at = 0, begin, end
+    while at < len(properties):
+        begin = at + 1 + properties[at] + 4
+        end = begin + int.from_bytes(properties[begin - 4:begin], "big")
+        if properties[at + 1:begin - 4] == name:
+            return properties[begin:end]
+        at = end
+    return b""
+
+
 cdef void delay_acks(int fd) noexcept:
     """Nothing goes back on a link, so Linux would send a segment of its own for each message, inside recv(), while a write waits.
     After this it does so for every second one, as on a connection that answers.  A socket that refuses is only slower."""
@@ -56,15 +68,18 @@ cdef class Connection:
     """Owns `fd`, a non-blocking socket that is connected or about to be; `waiter` gives this object when there is something to
     receive().  Raises OSError when it cannot be waited for.
 
-    tls: speaks inside it; who was called takes those in, too, who begin in the clear, unless `clear_refusal` says why not."""
+    tls: speaks inside it; who was called takes those in, too, who begin in the clear, unless `clear_refusal` says why not.
+    own_id: of the node that was called; a caller who has meant another one ends the connection."""
 
     def __cinit__(
         self, int fd, Waiter waiter not None, *, str socket_type, size_t message_bytes_max, size_t taken_bytes_max=0,
-        TlsEnd tls=None, str clear_refusal=None
+        TlsEnd tls=None, str clear_refusal=None, int own_id=0
     ):
         self.ready = b"\x05READY" + property_of(b"Socket-Type", socket_type.encode()) + property_of(b"Identity", b"")
         if socket_type == "ROUTER":
             self.ready += property_of(b"X-Port", b"ensemble")   # for who has mixed up a node's ports (spoken.py)
+        if own_id:
+            self.ready += property_of(b"X-Node", b"%d" % own_id)
         self.fd = -1
         self.waiter = waiter
         self.message_bytes_max = message_bytes_max
@@ -392,7 +407,7 @@ cdef class Connection:
     cdef int take_command(self, const char *at, size_t size) except -1:
         """READY, PING with a time to live of two bytes and a context, ERROR with a reason, ANEW; others say nothing to us."""
         if size >= 6 and memcmp(at, b"\x05READY", 6) == 0:
-            self.is_ready = True
+            self.take_ready(at[6:size])
         elif size >= 7 and size <= 7 + 16 and memcmp(at, b"\x04PING", 5) == 0:
             if buffer_live(&self.out) > SMALL_BYTES:
                 return 0    # who asks and does not listen is not answered
@@ -405,6 +420,15 @@ cdef class Connection:
             self.fail("the other side refuses: " + at[7:max(size, <size_t>7)].decode("ascii", "replace"))
         elif size == 5 and memcmp(at, b"\x04ANEW", 5) == 0:
             self.is_outdated = True
+        return 0
+
+    cdef int take_ready(self, bytes properties) except -1:
+        """Earlier versions do not say which node they are."""
+        number = value_of(b"X-Node", properties)
+        if self.node_id and number.isdigit() and number != b"%d" % self.node_id:
+            self.is_mistaken = True
+            return self.fail(f"node {number[:3].decode()} listens there")
+        self.is_ready = True
         return 0
 
     cdef int fail(self, str why) except -1:

@@ -116,7 +116,7 @@ class Dialer:
             if now_s >= self._tell_clear_s:
                 self._tell_clear_s = now_s + TOLD_S
                 logger.warning("node %d at %s is spoken to in the clear: %s", self._node_id, self.address, fault)
-        elif connection.is_refused:
+        elif connection.is_refused or connection.is_mistaken:
             self._due_s = now_s + AGAIN_S
             self._tell(fault, now_s)
         elif now_s - self._missed_s >= PATIENCE_S:

@@ -347,6 +347,7 @@ class Links:
                 taken_bytes_max=STRANGER_BYTES_MAX,
                 tls=None if credentials is None else TlsEnd(credentials.called, is_server=True),
                 clear_refusal=CLEAR_REFUSAL if self._tls is not None and self._tls.is_needed else None,
+                own_id=self._node_id,
             )
             connection.address, connection.credentials = address, credentials
             self._callers[connection] = now_s

@@ -391,7 +391,7 @@ class ReconfigDriver:
         node = f"node {node_id} at {wanted.addresses[node_id]} did not get level"
         if matched := self._ensemble.matched(node_id):
             return f"{node}: it has entry {matched} of {self._target_index}, and does not count yet"
-        return f"{node}: it has acknowledged nothing; is that the --id of who listens there, and the address in its own --peers?"
+        return f"{node}: it has acknowledged nothing. Is that its number and address, and does its log say why?"
 
     def _leave_catching(self, now: Members, wanted: Members) -> bool:
         if wanted.ids("voter") == now.ids("voter"):
