@@ -107,3 +107,12 @@ def test_a_former_version_that_serves_is_well_only_while_the_upgrade_is_open(is_
         ended = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False)
     assert ended.return_value == is_ended
     assert (f"a former version runs at {old}" in ended.stdout) == is_ended
+
+
+def test_the_upgrade_that_another_ensemble_has_ended_leaves_nobody_behind() -> None:
+    srvr = SRVR.format(mode="leader").replace("3.9.5", "3.9.5-fastzk-0.1.0")
+    former = {"srvr": srvr, "mntr": "zk_znode_count\t7\n", "conf": "serverId=2\n"}
+    stray = {"srvr": srvr, "mntr": "zk_upgrade_open\t0\nzk_upgrade_ended\t1\n", "conf": "serverId=1\n"}
+    with answering(former) as old, answering(stray) as new:
+        ended = CliRunner().invoke(cli, ["status", old, new], catch_exceptions=False, standalone_mode=False)
+    assert (ended.return_value, "Several lead" in ended.stdout, "a former version runs" in ended.stdout) == (1, True, False)

@@ -149,7 +149,7 @@ def _serve(nodes: Sequence[Node]) -> bool:
 
 def _left_behind(nodes: Sequence[Node]) -> list[str]:
     """Those of a former version, where the upgrade is ended: they serve old data for some seconds, and then stop."""
-    is_ended = any(node.upgrade == ENDED for node in nodes)
+    is_ended = any(node.upgrade == ENDED for node in nodes) and not _rivals(nodes)  # else perhaps that of another ensemble
     return [node.node for node in nodes if is_ended and node.upgrade == FORMER]
 
 

@@ -143,7 +143,7 @@ class Engine:
         keep_one_heap()  # before there are threads, whose work is not to allocate
         self._waiter = Waiter()
         self._nodes = LinkedNodes(setup, incarnation, self._waiter)
-        self._first_start = FirstStart(config.node_id)
+        self._first_start = FirstStart(config)
         if self._nodes.links is not None and len(config.peers) == 1 and _is_unfounded(setup):
             self._first_start.listen_alone(self._nodes.links, self._waiter)
         region = map_aligned(setup.arena_fd, limits.ARENA_BYTES, is_writable=True)
@@ -287,7 +287,7 @@ class Engine:
             self._nodes.tls_counters() | core.snapshots.counters(),
             core.writer.lacks_room,
             unsound,
-            foreign=[*self._nodes.foreign(), *core.rejoining.unrestored(heard)],
+            foreign=[*self._nodes.foreign(), *self._first_start.callers, *core.rejoining.unrestored(heard)],
             is_founding=core.rejoining.is_new,
             is_unheard=core.worker_updates.is_unheard,
         )
