@@ -210,3 +210,18 @@ def test_the_kernel_does_not_answer_each_message_of_a_link_with_a_segment() -> N
         (segments_in,) = struct.unpack_from("I", other.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 256), 140)
         one.close()
     assert 0 < segments_in < 1600
+
+
+def test_a_caller_finds_the_other_one_s_number_and_is_not_held_up_by_nonsense() -> None:
+    chance = random.Random(1)
+    named = b"\x01a\0\0\0\x02bc\x06X-Node\0\0\0\x013"
+    noise = [bytes(chance.choice((0, 1, 6, 128, 255)) for _ in range(chance.randrange(40))) for _ in range(200)]
+    for properties in (*(named[:size] for size in range(len(named) + 1)), *noise):
+        ours, theirs = socket.socketpair()
+        with theirs:
+            one, waiter = connection(ours, "DEALER")
+            one.node_id = 2
+            theirs.sendall(GREETING + bytes([4, 6 + len(properties)]) + b"\x05READY" + properties)
+            receive(waiter, one, lambda _, one=one: one.is_ready or one.fault)
+            assert one.fault == ("node 3 listens there" if properties == named else None)
+            one.close()

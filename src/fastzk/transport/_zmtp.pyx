@@ -76,10 +76,10 @@ cdef class Connection:
         TlsEnd tls=None, str clear_refusal=None, int own_id=0
     ):
         self.ready = b"\x05READY" + property_of(b"Socket-Type", socket_type.encode()) + property_of(b"Identity", b"")
-        if socket_type == "ROUTER":
-            self.ready += property_of(b"X-Port", b"ensemble")   # for who has mixed up a node's ports (spoken.py)
         if own_id:
             self.ready += property_of(b"X-Node", b"%d" % own_id)
+        if socket_type == "ROUTER":
+            self.ready += property_of(b"X-Port", b"ensemble")   # for who has mixed up a node's ports (spoken.py)
         self.fd = -1
         self.waiter = waiter
         self.message_bytes_max = message_bytes_max
@@ -424,8 +424,8 @@ cdef class Connection:
 
     cdef int take_ready(self, bytes properties) except -1:
         """Earlier versions do not say which node they are."""
-        number = value_of(b"X-Node", properties)
-        if self.node_id and number.isdigit() and number != b"%d" % self.node_id:
+        number = value_of(b"X-Node", properties) if self.node_id else b""
+        if number.isdigit() and number != b"%d" % self.node_id:
             self.is_mistaken = True
             return self.fail(f"node {number[:3].decode()} listens there")
         self.is_ready = True
