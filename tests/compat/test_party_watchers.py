@@ -5,6 +5,7 @@ Method: clients against a real worker and a whole node.  A session is ended by a
 import queue
 import socket
 import sys
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -13,6 +14,7 @@ from kazoo.client import KazooClient
 from fastzk import Client
 from fastzk.data import ACL, ANYONE_ID_UNSAFE, OPEN_ACL_UNSAFE, WatchedEvent
 from fastzk.defs import ClientState, EventType, Perms
+from fastzk.errors import NotEmptyError
 from fastzk.recipes import ChildrenWatch, DataWatch, Lock, Party, TreeCache
 from fastzk.testing.ensemble import wait_for
 
@@ -204,3 +206,13 @@ def test_a_member_who_may_not_come_again_knows_it(clients: Clients, caplog: pyte
     clients[0].set_acls("/members", OPEN_ACL_UNSAFE)
     with party:
         assert list(party) == ["a"]
+
+
+def test_a_member_comes_again_though_its_parents_are_removed_while_it_makes_them(clients: Clients) -> None:
+    path = "/a/b/c/d/members"
+    with Party(clients[0], path, "a") as party:
+        for _ in range(200):
+            with suppress(NotEmptyError):
+                clients[1].delete("/a", recursive=True)
+        clients[0].sync("/")
+        wait_for(lambda: list(party) == ["a"], 5, "it to come again")
