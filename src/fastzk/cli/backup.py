@@ -8,8 +8,9 @@ import stat
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from io import BufferedWriter, FileIO
@@ -44,7 +45,8 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
 
     One that is there is replaced once all is written.
 
-    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last."""
+    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last, unless
+    it is a newer backup."""
     from fastzk.node.admin.outside_query import read_newest
     from fastzk.storage.steady_file import SteadyFile
     from fastzk.storage.stored_state import write_state
@@ -64,7 +66,10 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
             is_regular = stat.S_ISREG(os.fstat(whole.fileno()).st_mode)
             writer = SteadyFile if is_regular else BufferedWriter
             with writer(FileIO(whole.fileno(), "w", closefd=False)) as target:
-                write_state(state := read_newest(data_dir), target)
+                state = read_newest(data_dir)
+                if is_regular and (state.is_cut_off or state.doubt):
+                    _spare_newer(file, state)
+                write_state(state, target)
     znodes, zxid, time_ms = state.machine.counts["znodes"], state.end.last_zxid, state.end.last_time_ms
     text = f"{znodes} znodes as of zxid {zxid:#x}, last written to {_time(time_ms)}"
     if is_stream:
@@ -72,6 +77,24 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
     else:
         connection.say({"file": str(file), "znodes": znodes, "zxid": zxid, "time_ms": time_ms}, f"{file}: {text}")
     return tell_faults(state)
+
+
+def _spare_newer(file: Path, state: "StoredState") -> None:
+    """Raises click.ClickException if the file is a whole backup of the same ensemble, with writes that this state lacks."""
+    from fastzk.storage.disk import RealFile
+    from fastzk.storage.snapshot_file import SnapshotDamaged, read_chunks, read_header
+
+    try:
+        with closing(RealFile(str(file), os.O_RDONLY)) as there:
+            meta, header = read_header(there)
+            if meta.history != state.history or meta.end.last_zxid <= state.end.last_zxid:
+                return
+            deque(read_chunks(there, header), maxlen=0)
+    except (OSError, SnapshotDamaged):
+        return  # nothing is there that could be restored
+    tell_faults(state)
+    newer = f"it is as of zxid {meta.end.last_zxid:#x}, and this directory only of {state.end.last_zxid:#x}"
+    raise click.ClickException(f"{file}: is a newer backup, and stays: {newer}")
 
 
 def tell_faults(state: "StoredState") -> int:
