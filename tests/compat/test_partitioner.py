@@ -127,3 +127,17 @@ def test_a_member_whose_function_exits_says_why_it_has_failed(clients: Clients, 
     assert (member.wait_for_acquire(WAIT_S), member.failed) == (False, True)
     member.finish()
     assert "SystemExit: no way" in caplog.text
+
+
+@pytest.mark.parametrize("items", [["a", "b", "a"], [1, "1"]])
+def test_an_item_that_is_named_twice_is_refused(clients: Clients, items: list[object]) -> None:
+    with pytest.raises(ValueError, match=f"the item '{items[0]}' is in the set twice"):
+        SetPartitioner(clients[0], "/shares", items, time_boundary=0)
+    assert clients[0].exists("/shares") is None
+
+
+def test_two_members_of_one_name_are_told(clients: Clients, caplog: pytest.LogCaptureFixture) -> None:
+    members = [SetPartitioner(client, "/shares", ITEMS, time_boundary=0) for client in clients]
+    wait_for(lambda: "some items get no owner" in caplog.text, WAIT_S, "the warning")
+    for member in members:
+        member.finish()

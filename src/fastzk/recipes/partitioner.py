@@ -28,6 +28,7 @@ import logging
 import os
 import socket
 import threading
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator
 from enum import StrEnum
 from typing import Any
@@ -76,7 +77,7 @@ class SetPartitioner:
         time_boundary: float = 30.0,
         state_change_event: threading.Event | None = None,
     ) -> None:
-        """Joins, and begins to allocate.  Raises what a Client's calls do.
+        """Joins, and begins to allocate.  Raises ValueError when two items have one name, and what a Client's calls do.
 
         set: all items, the same for all members; str() names each.  identifier: one that no other member has; host and process if
         there is none.  time_boundary: for how many seconds the members must have been the same before they divide anything.
@@ -85,6 +86,8 @@ class SetPartitioner:
         self.state_change_event = state_change_event or Flag()
         self._client = client
         self._set = list(set) if isinstance(set, Iterator) else set
+        if twice := [name for name, count in Counter(map(str, self._set)).items() if count > 1]:
+            raise ValueError(f"the item {twice[0]!r} is in the set twice: its second owner would wait for the first for ever")
         self._partition_func = partition_func
         self._identifier = data_of(identifier).decode() or f"{socket.gethostname()}-{os.getpid()}"
         self._time_boundary = time_boundary
@@ -238,7 +241,11 @@ class SetPartitioner:
             if self._znode.rpartition("/")[2] not in names:
                 raise SessionExpiredError(f"{self._znode} is gone")
             if not self._wait_for(self._news, lambda: self._has_changed or self.failed, self._time_boundary) or self.failed:
-                return [name.partition("-")[2] for name in names]
+                members = [name.partition("-")[2] for name in names]
+                if members.count(self._identifier) > 1:
+                    text = "several members of %s are called %r: some items get no owner until each has its own identifier"
+                    _log.warning(text, self._party, self._identifier)
+                return members
 
     def _take(self, item: Any, locks: list[Lock]) -> bool:
         """Waits for an item; False when the members have changed meanwhile."""
