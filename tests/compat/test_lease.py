@@ -7,8 +7,9 @@ from datetime import datetime, timedelta
 import pytest
 from kazoo.client import KazooClient
 
-from fastzk import Client
-from fastzk.recipes import MultiNonBlockingLease, NonBlockingLease
+from fastzk import AsyncClient, Client
+from fastzk.recipes import MultiNonBlockingLease, NonBlockingLease, aio
+from fastzk.testing.ensemble import wait_for
 
 HOUR = timedelta(hours=1)
 START = datetime(2026, 12, 17, 23, 30)
@@ -74,3 +75,38 @@ def test_kazoo_shares_the_lease(clients: Clients, native_hosts: tuple[str, str],
     assert not ask(is_ours_first, "a")
     kazoo.stop()
     kazoo.close()
+
+
+def test_a_lease_is_false_once_another_may_have_it(clients: Clients) -> None:
+    now = START
+    leases = [
+        NonBlockingLease(clients[0], "/a", HOUR, "a", lambda: now),
+        MultiNonBlockingLease(clients[0], 2, "/b", HOUR, "a", lambda: now),
+    ]
+    now += HOUR - timedelta(microseconds=1)
+    assert all(leases)
+    now += timedelta(microseconds=1)
+    assert not any(leases)
+
+
+def test_a_holder_renews_its_own_though_another_is_free(clients: Clients) -> None:
+    def ask(holder: str, hours: float) -> bool:
+        return bool(MultiNonBlockingLease(clients[0], 2, "/leases", HOUR, holder, lambda: START + hours * HOUR))
+
+    assert [ask("a", 0), ask("b", 0.5), ask("b", 1.2), ask("c", 1.2), ask("d", 1.2)] == [True, True, True, True, False]
+
+
+@pytest.mark.parametrize("record", [b"", b"no JSON", b"\xff", b"[]", b"{}", b'{"version": 1, "holder": "b", "end": 7}'])
+def test_a_record_that_is_none_is_named(clients: Clients, record: bytes) -> None:
+    lease = NonBlockingLease(clients[0], "/lease", HOUR, "a")
+    clients[0].set("/lease/lease_holder", record)
+    with pytest.raises(ValueError, match="/lease/lease_holder holds no record of a lease"):
+        NonBlockingLease(clients[0], "/lease", HOUR, "a")
+    wait_for(lambda: not lease, 20, "its holder to learn of it")
+
+
+def test_a_lease_of_asyncio_that_is_taken_for_its_answer_warns() -> None:
+    client = AsyncClient()
+    for lease in (aio.NonBlockingLease(client, "/lease", HOUR), aio.MultiNonBlockingLease(client, 2, "/leases", HOUR)):
+        with pytest.warns(RuntimeWarning, match=r"await lease\.obtain\(\)"):
+            bool(lease)

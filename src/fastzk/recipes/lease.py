@@ -32,6 +32,7 @@ from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import Identifier, check_type, data_of
 
 _VERSION = 1
+_RECORD = "lease_holder"
 # To the second, and such that the later one is the greater text.
 _TIME = "%Y-%m-%dT%H:%M:%S"
 _ROUNDING = timedelta(microseconds=999_999)  # up: nobody else gets a lease before its duration is over
@@ -44,22 +45,25 @@ def _utcnow() -> datetime:
 
 
 class NonBlockingLease:
-    """True when the lease was obtained, or renewed (kazoo: NonBlockingLease)."""
+    """True when the lease was obtained, or renewed, until its time is over (kazoo: NonBlockingLease)."""
 
     def __init__(
         self, client: Client, path: str, duration: timedelta, identifier: Identifier = None, utcnow: Clock = _utcnow
     ) -> None:
         """Asks for the lease, once.  identifier: of the holder, the host's name if there is none; utcnow: the clock, for tests.
 
-        Raises what Lock.acquire() does, and ConnectionLoss when nobody knows whether it was obtained: ask again."""
+        Raises what Lock.acquire() does; ValueError when the record is none of a lease; and ConnectionLoss when nobody knows whether
+        it was obtained: ask again."""
         check_type("duration", duration, timedelta)
-        self.holder = data_of(identifier).decode() or socket.gethostname()
-        self._znode = paths.join(path, "lease_holder")
+        self.holder = _holder(identifier)
+        self._znode = paths.join(path, _RECORD)
+        self._utcnow = utcnow
         self.obtained = False
         lock = Lock(client, path, self.holder)
         with lock:
             now = utcnow()
-            record = {"version": _VERSION, "holder": self.holder, "end": (now + duration + _ROUNDING).strftime(_TIME)}
+            self._end = (now + duration + _ROUNDING).strftime(_TIME)
+            record = {"version": _VERSION, "holder": self.holder, "end": self._end}
             found = _read(client, self._znode)
             # A later version is for those who know it.
             if found and (found["version"] != _VERSION or (found["holder"] != self.holder and now.strftime(_TIME) < found["end"])):
@@ -76,7 +80,7 @@ class NonBlockingLease:
         DataWatch(client, self._znode, partial(_look, weakref.ref(self)))
 
     def __bool__(self) -> bool:
-        return self.obtained
+        return self.obtained and self._utcnow().strftime(_TIME) < self._end
 
 
 class MultiNonBlockingLease:
@@ -91,8 +95,11 @@ class MultiNonBlockingLease:
         identifier: Identifier = None,
         utcnow: Clock = _utcnow,
     ) -> None:
-        """As NonBlockingLease, with one after the other of the leases path/0 to path/count-1."""
-        leases = (NonBlockingLease(client, paths.join(path, str(number)), duration, identifier, utcnow) for number in range(count))
+        """As NonBlockingLease, with one after the other of the leases path/0 to path/count-1; first the holder's own."""
+        holder, places = _holder(identifier), [paths.join(path, str(number)) for number in range(count)]
+        client.sync(path)  # or his own may not be seen
+        places.sort(key=lambda place: _read(client, paths.join(place, _RECORD)).get("holder") != holder)
+        leases = (NonBlockingLease(client, place, duration, identifier, utcnow) for place in places)
         self._lease = next(filter(None, leases), None)
 
     @property
@@ -104,12 +111,30 @@ class MultiNonBlockingLease:
         return self.obtained
 
 
-def _read(client: Client, znode: str) -> dict[str, Any]:
-    """What is written of the holder; nothing if there is none."""
+def _holder(identifier: Identifier) -> str:
+    return data_of(identifier).decode() or socket.gethostname()
+
+
+def _record(data: bytes | None) -> dict[str, Any]:
+    """What is written of a holder; nothing if it is something else."""
     try:
-        return dict(json.loads(client.get(znode)[0]))
+        found = json.loads(data or b"")
+    except ValueError:
+        return {}
+    if not isinstance(found, dict) or "version" not in found:
+        return {}
+    return found if found["version"] != _VERSION or ("holder" in found and isinstance(found.get("end"), str)) else {}
+
+
+def _read(client: Client, znode: str) -> dict[str, Any]:
+    """The record; nothing if there is none.  Raises ValueError."""
+    try:
+        found = _record(client.get(znode)[0])
     except NoNodeError:
         return {}
+    if not found:
+        raise ValueError(f"{znode} holds no record of a lease; delete it once nobody has that")
+    return found
 
 
 def _look(watching: "weakref.ref[NonBlockingLease]", data: bytes | None, stat: ZnodeStat | None) -> bool:
@@ -117,5 +142,5 @@ def _look(watching: "weakref.ref[NonBlockingLease]", data: bytes | None, stat: Z
     lease = watching()
     if lease is None:
         return False
-    lease.obtained = data is not None and json.loads(data).get("holder") == lease.holder
+    lease.obtained = _record(data).get("holder") == lease.holder
     return lease.obtained

@@ -1,5 +1,6 @@
 """Party, Registry and the leases by the clock for asyncio."""
 
+import warnings
 from collections.abc import AsyncIterator, Callable, Mapping
 from datetime import timedelta
 from functools import partial
@@ -81,25 +82,29 @@ class Registry(Recipe[recipes.Registry]):
                     yield instances
 
 
-class NonBlockingLease(Recipe[Callable[[], recipes.NonBlockingLease]]):
+class _Lease(Recipe[Callable[[], object]]):
+    """One that is asked for by a call, and not when it is made, as the blocking ones are."""
+
+    async def obtain(self) -> bool:
+        """Asks for it, or renews it; False when another one has it.  Cancelled, it may be obtained all the same."""
+        return bool(await self._call(self._recipe))
+
+    def __bool__(self) -> bool:
+        warnings.warn("a lease of asyncio is always true: `if await lease.obtain():` asks for it", RuntimeWarning, stacklevel=2)
+        return True
+
+
+class NonBlockingLease(_Lease):
     """A lease by the clock: its holder keeps it for so long, whether it runs or not."""
 
     def __init__(self, client: AsyncClient, path: str, duration: timedelta, identifier: Identifier = None) -> None:
         """identifier: of the holder, the host's name if there is none."""
         super().__init__(client, lambda: partial(recipes.NonBlockingLease, client.blocking, path, duration, identifier))
 
-    async def obtain(self) -> bool:
-        """Asks for it, or renews it; False when another one has it.  Cancelled, it may be obtained all the same."""
-        return bool(await self._call(self._recipe))
 
-
-class MultiNonBlockingLease(Recipe[Callable[[], recipes.MultiNonBlockingLease]]):
+class MultiNonBlockingLease(_Lease):
     """One of several such leases: so many holders at a time."""
 
     def __init__(self, client: AsyncClient, count: int, path: str, duration: timedelta, identifier: Identifier = None) -> None:
         """As NonBlockingLease, with the leases path/0 to path/count-1."""
         super().__init__(client, lambda: partial(recipes.MultiNonBlockingLease, client.blocking, count, path, duration, identifier))
-
-    async def obtain(self) -> bool:
-        """As NonBlockingLease.obtain()."""
-        return bool(await self._call(self._recipe))
