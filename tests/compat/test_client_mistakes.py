@@ -204,6 +204,28 @@ def test_a_part_that_a_function_returns_is_not_the_whole(clients: Clients) -> No
     assert config.update(lambda values: values.pop("db")).values == {"new": {}, "more": [{"a": 1}]}
 
 
+def test_nor_is_a_default_for_a_part_that_is_missing(clients: Clients) -> None:
+    config = Configuration(clients[0], "/c")
+    before = config.update(db="db1", jobs={"a": {}})
+    for change in (
+        lambda values: values.pop("gone", {}),
+        lambda values: values["jobs"].pop("gone", {"some": 1}),
+        lambda values: values.get("gone", {}).pop("gone", {}),
+    ):
+        assert config.update(change) == before
+    assert config.update(lambda values: {name: value for name, value in values.items() if name == "gone"}).values == {}
+
+
+def test_a_timeout_may_be_infinite(clients: Clients, run: Callable[..., Any]) -> None:
+    first, second = Lock(clients[0], "/lock"), Lock(clients[1], "/lock")
+    assert first.acquire(timeout=float("inf"))
+    asked = run(lambda: second.acquire(timeout=float("inf")) and second.release())
+    wait_for(lambda: len(first.contenders()) == 2, 20, "the second one to wait")
+    first.release()
+    assert asked.result(20)
+    assert clients[0].create("/a/b/c/d", makepath=True, timeout=float("inf")) == "/a/b/c/d"
+
+
 def test_a_znode_that_holds_something_else_is_named(clients: Clients) -> None:
     clients[0].create("/text", b"no JSON")
     with pytest.raises(ValueError, match="/text holds no configuration"):

@@ -5,6 +5,7 @@ Method: clients against a real worker and a whole node.  One removes znodes of t
 has become free; kazoo's lock does so, too."""
 
 import asyncio
+import os
 import queue
 import threading
 from collections.abc import Callable, Coroutine
@@ -17,7 +18,7 @@ from kazoo.client import KazooClient
 
 from fastzk import AsyncClient, Client, recipes
 from fastzk.client.holder import HolderClient
-from fastzk.errors import BadVersionError, NodeExistsError, NoNodeError, RuntimeInconsistency, SessionExpiredError
+from fastzk.errors import BadVersionError, ForkedError, NodeExistsError, NoNodeError, RuntimeInconsistency, SessionExpiredError
 from fastzk.recipes import (
     DoubleBarrier,
     Election,
@@ -336,3 +337,51 @@ def test_recipes_work_for_a_holder(clients: Clients, run: Callable[..., Future[o
             done.result(20)
         assert counters[0].value == 80
         assert not hasattr(holder, "set_acls"), "no transaction can check it"
+
+
+def test_who_has_lost_a_lock_gives_back_what_it_took_as_the_holder(clients: Clients) -> None:
+    lock = Lock(clients[0], "/lock")
+    with lock:
+        holder = lock.as_holder(lock.as_holder())
+        items, inner, leases = recipes.LockingQueue(holder, "/queue"), Lock(holder, "/inner"), Semaphore(holder, "/leases")
+        items.put(b"x")
+        with recipes.Party(holder, "/party"), inner, leases:
+            assert items.get(WAIT_S) == b"x"
+            clients[1].delete(lock.znode)
+            with pytest.raises(LockLostError):
+                items.consume()
+            assert items.release()
+    assert clients[0].get_ephemerals("/") == []
+    assert recipes.LockingQueue(clients[1], "/queue").get(WAIT_S) == b"x"
+
+
+@pytest.mark.parametrize("waiting", ["queue", "lock", "barrier"])
+def test_a_leader_that_waits_in_a_recipe_is_ended(clients: Clients, run: Run, waiting: str) -> None:
+    election, other = Election(clients[0], "/leader"), Lock(clients[1], "/taken")
+    waits = {
+        "queue": recipes.LockingQueue(clients[0], "/empty").get,
+        "lock": Lock(clients[0], "/taken").acquire,
+        "barrier": recipes.Barrier(clients[0], "/leader").wait,
+    }
+    with other:
+        leading = run(lambda: election.run(waits[waiting], timeout=2 * WAIT_S))
+        wait_for(lambda: election.is_leader, WAIT_S, "it to lead")
+        remove_children(clients[1], "/leader")
+        with pytest.raises(LockLostError):
+            leading.result(WAIT_S)
+        wait_for(lambda: clients[0].get_ephemerals("/") == [], WAIT_S, "its place in the line to go")
+
+
+def test_a_forked_process_holds_nothing(clients: Clients) -> None:
+    lock, leases = Lock(clients[0], "/lock"), Semaphore(clients[0], "/leases")
+    with lock, leases:
+        if (pid := os.fork()) == 0:
+            status = 1
+            try:
+                lock.acquire()
+            except ForkedError:
+                status = 2 * (lock.is_acquired or leases.is_acquired)
+            finally:
+                os._exit(status)
+        assert os.waitpid(pid, 0)[1] == 0
+        assert (lock.is_acquired, leases.is_acquired) == (True, True)

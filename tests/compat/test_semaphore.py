@@ -12,7 +12,7 @@ from kazoo.client import KazooClient
 
 from fastzk import AsyncClient, Client
 from fastzk.errors import CancelledError, LockTimeout
-from fastzk.recipes import Barrier, Semaphore, aio
+from fastzk.recipes import Barrier, Lock, Semaphore, aio
 from fastzk.testing.ensemble import wait_for
 
 WAIT_S = 20.0
@@ -136,5 +136,42 @@ def test_nor_does_a_task(clients: Clients, tell: Callable[..., None]) -> None:
         assert await other.acquire(blocking=False) is False
         assert await shared.release()
         assert await other.acquire(blocking=False) is True
+
+    tell(story)
+
+
+def test_who_does_not_wait_gets_a_lease_that_is_free_though_others_ask(clients: Clients) -> None:
+    shared, together = Semaphore(clients[0], "/leases", max_leases=3), threading.Barrier(5)
+
+    def ask(_: int) -> bool:
+        together.wait(WAIT_S)
+        return shared.acquire(blocking=False)
+
+    with ThreadPoolExecutor(5) as threads:
+        assert sorted(threads.map(ask, range(5))) == [False, False, True, True, True]
+
+
+def test_who_does_not_wait_is_not_kept_by_one_who_hangs_in_the_line(clients: Clients) -> None:
+    with Lock(clients[0], "/leases-__lock__"):
+        assert Semaphore(clients[1], "/leases").acquire(blocking=False) is False
+        assert len(clients[1].get_children("/leases-__lock__")) == 1
+
+
+def test_another_one_s_lease_does_not_hide_a_loss(clients: Clients, tell: Callable[..., None]) -> None:
+    shared = Semaphore(clients[0], "/leases")
+    with ThreadPoolExecutor(1) as second, shared:
+        clients[0].delete("/leases/" + clients[0].get_children("/leases")[0])
+        assert second.submit(shared.acquire).result(WAIT_S)
+        wait_for(lambda: not shared.is_acquired, WAIT_S, "this thread to learn of it")
+        assert second.submit(lambda: shared.is_acquired).result(WAIT_S)
+
+    async def story(client: AsyncClient) -> None:
+        leases, lost = aio.Semaphore(client, "/others"), asyncio.Event()
+        leases.add_listener(lambda loss: lost.set())
+        async with leases:
+            await client.delete("/others/" + (await client.get_children("/others"))[0])
+            assert await asyncio.create_task(leases.acquire())
+            await lost.wait()
+            assert (leases.is_acquired, await asyncio.to_thread(lambda: leases.is_acquired)) == (False, True)
 
     tell(story)

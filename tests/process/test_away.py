@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from fastzk import AsyncClient, Client, recipes
-from fastzk.errors import ClientTimeoutError, ConnectionLoss
+from fastzk.errors import ClientTimeoutError, ConnectionLoss, LockTimeout
 from fastzk.recipes import aio
 from fastzk.testing.ensemble import Ensemble, wait_for
 
@@ -104,6 +104,8 @@ def test_waiting_for_servers_costs_nothing_and_ends_when_they_are_back(disk: Pat
         assert share < SHARE_MAX, f"{share:.0%} of a core for waiting"
         assert not any(done.done() for done in waiting)
         assert not held.is_acquired, "the session may be over: nobody knows"
+        with pytest.raises((ConnectionLoss, LockTimeout)):
+            held.acquire(timeout=0.1)
 
         node.start()
         with Client(nodes.native_hosts) as other:

@@ -1,6 +1,7 @@
 """Goal: the small parts of the client do what they say: hosts, pauses, watches, results.
 Method: tables and plain twins; threads only where waiting is what is tested."""
 
+import asyncio
 import threading
 from collections import Counter
 from random import Random
@@ -167,6 +168,17 @@ def test_retry_repeats_what_failed_for_want_of_a_connection() -> None:
     errors = [AnswerLostError("/a")]
     with pytest.raises(AnswerLostError):
         Retry(max_tries=-1, sleep=pauses.append)(call, 7)
+
+
+def test_an_async_function_is_tried_again_too() -> None:
+    errors = [ConnectionLoss(), ConnectionLoss()]
+
+    async def call(value: int) -> int:
+        if errors:
+            raise errors.pop()
+        return value
+
+    assert asyncio.run(Retry(max_tries=3, delay=0.001)(call, 7)) == 7
 
 
 # ---- watches

@@ -24,6 +24,7 @@ cdef object _FastzkError = FastzkError
 cdef object _AnswerLostError = AnswerLostError
 cdef object _error_for = error_for
 cdef object _make_lock = threading.Lock
+cdef double _WAIT_S_MAX = threading.TIMEOUT_MAX
 cdef object _DATA = WatchKind.DATA
 cdef object _CHILD = WatchKind.CHILD
 cdef type _Method = MethodType
@@ -153,7 +154,7 @@ cdef class AsyncResult:
             self.waiters = []
         self.waiters.append(waiter)
         if not self.is_ready:
-            waiter.acquire(True, left_s if left_s >= 0 else -1)
+            waiter.acquire(True, left_s if 0 <= left_s <= _WAIT_S_MAX else -1)
         return self.is_ready
 
     def get(self, block=True, timeout=None):

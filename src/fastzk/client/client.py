@@ -313,11 +313,14 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
 
     @property
     def session_kept_until(self) -> float:
-        """Until when (time.monotonic()) the servers keep the session even if they hear no more of us; 0 when there is none.
+        """Until when (time.monotonic()) the servers keep the session even if they hear no more of us; 0 when there is none,
+        as in a forked process.
 
         Later, while no connection stands, it may be over, and its locks somebody else's: only the next connection tells."""
         session = self._session
-        return session.heard_at + session.timeout_s if session is not None and session.phase is not Phase.OVER else 0.0
+        if session is None or session.phase is Phase.OVER or os.getpid() != self._pid:
+            return 0.0
+        return session.heard_at + session.timeout_s
 
     @property
     def is_calling_back(self) -> bool:

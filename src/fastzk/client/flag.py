@@ -6,6 +6,11 @@ taken, and the next thread that sets the event waits for ever.  `with` on a plai
 import threading
 
 
+def seconds_for_lock(timeout: float | None) -> float:
+    """A timeout as a lock's acquire() takes it, which refuses an infinite one."""
+    return -1 if timeout is None or timeout > threading.TIMEOUT_MAX else max(0.0, timeout)
+
+
 class Flag(threading.Event):
     """As threading.Event, whose type callers know."""
 
@@ -41,7 +46,7 @@ class Flag(threading.Event):
                 if self._is_set:
                     return True
                 self._waiters.add(waiter)
-            return waiter.acquire(timeout=-1 if timeout is None else max(0.0, timeout))
+            return waiter.acquire(timeout=seconds_for_lock(timeout))
         finally:
             with self._guard:
                 self._waiters.discard(waiter)

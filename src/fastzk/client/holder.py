@@ -53,6 +53,11 @@ class Calls(Reads, Writes):
 
     auth_data: list[tuple[str, str | bytes]]
 
+    @property
+    def _unchecked(self) -> "Calls":
+        """The client itself, for giving back what was taken: that is due all the more when a lock is lost."""
+        return self
+
 
 class HolderClient(Calls):
     """The calls of another client, whose writes are done together with a check, or not at all.
@@ -72,6 +77,10 @@ class HolderClient(Calls):
 
         def __getattr__(self, name: str) -> Any:
             return getattr(self._client, name) if name in _OF_THE_CLIENT else object.__getattribute__(self, name)
+
+    @property
+    def _unchecked(self) -> Calls:
+        return self._client._unchecked
 
     def set_async(self, path: str, value: bytes | None, version: int = ANY_VERSION) -> AsyncResult[ZnodeStat]:
         """As set()."""

@@ -5,8 +5,9 @@ Rule: every pause is jittered, or a thousand clients of a server that died come 
 import time
 from collections.abc import Awaitable, Callable
 from random import Random
-from typing import ParamSpec, TypeVar
+from typing import ParamSpec, TypeVar, cast
 
+from fastzk.client.values import is_async
 from fastzk.errors import (
     AnswerLostError,
     ConnectionClosedError,
@@ -69,7 +70,11 @@ class Retry:
         self._causes = (*always, SessionExpiredError) if ignore_expire else always
 
     def __call__(self, func: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
-        """What func gives.  Raises RetryFailedError, or what func raises that is no reason to try again."""
+        """What func gives.  Raises RetryFailedError, or what func raises that is no reason to try again.
+
+        Of an async function it is to be awaited, as in_loop()."""
+        if is_async(func):
+            return cast(_T, self.in_loop(cast(Callable[_P, Awaitable[object]], func), *args, **kwargs))
         pause_s = self._pauses()
         while True:
             try:

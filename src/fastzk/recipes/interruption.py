@@ -1,12 +1,14 @@
 """Ending what another thread does, as Ctrl-C ends what the main thread does.
 
 Python has no way to end a thread from outside, but one to raise an exception in it: between two steps of its bytecode, so not
-while it waits in the system or in a library of C, but as soon as it comes back.
+while it waits in the system or in a library of C, but as soon as it comes back.  One that waits in a recipe is woken.
 
 Rule: it is raised once, and not after close()."""
 
 import ctypes
 import threading
+
+from fastzk.recipes.waiting import wake
 
 
 class Interrupted(BaseException):
@@ -30,6 +32,7 @@ class Interruption:
             if self._is_open and not self.is_sent:
                 self.is_sent = True
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self._thread_id), ctypes.py_object(Interrupted))
+                wake(self._thread_id)
 
     def close(self) -> None:
         """Nothing is raised from here on; until then it may be, here, too."""

@@ -24,6 +24,7 @@ from types import TracebackType
 from typing import ClassVar
 
 from fastzk.client.client import Client
+from fastzk.client.flag import seconds_for_lock
 from fastzk.client.holder import Calls, HolderClient
 from fastzk.client.values import path_or_chroot
 from fastzk.errors import (
@@ -119,18 +120,16 @@ class Lock:
         if timeout is not None and timeout <= 0:
             raise ValueError(f"timeout {timeout!r} leaves no time to ask: blocking=False takes the lock if it is free")
         ends = time.monotonic() + timeout if timeout is not None and blocking else None
+        self.client._check_process()  # a fork copies whose the lock is
         thread = threading.current_thread()
         if self._owner is thread:
-            hold = self._hold
-            assert hold is not None, "its owner has taken it"
-            if hold.is_lost:
-                raise SessionExpiredError(f"the lock {hold.loss()}; release it first")
+            self._check_held(timeout if blocking else None)
             self._depth += 1
             return True
         has_turn: list[bool] = []
         try:
             # The answer is in the list before a Ctrl-C can be raised; an assignment would lose it.
-            has_turn.extend(map(self._turn.acquire, [blocking], [-1 if ends is None or timeout is None else timeout]))
+            has_turn.extend(map(self._turn.acquire, [blocking], [seconds_for_lock(timeout if blocking else None)]))
             if has_turn == [False] and blocking:
                 raise ClientTimeoutError
             if has_turn == [True] and wait_through(self.take(blocking, ends)):
@@ -144,6 +143,17 @@ class Lock:
                 finally:
                     self._turn.release()
         return self._owner is thread
+
+    def _check_held(self, timeout: float | None) -> None:
+        """Raises unless its owner still has it; where the session may have ended unheard, the servers are asked."""
+        hold = self._hold
+        assert hold is not None, "its owner has taken it"
+        try:
+            is_lost = hold.is_lost or not (hold.is_sure or self.client.exists(hold.path, timeout=timeout))
+        except ClientTimeoutError:
+            raise LockTimeout(f"no server has told within {timeout} s whether the lock {self.path} is still ours") from None
+        if is_lost:
+            raise SessionExpiredError(f"the lock {hold.loss()}; release it first")
 
     def release(self) -> bool:
         """Gives the lock back, once it was released as often as it was acquired.  False when nobody has it here.

@@ -15,11 +15,13 @@ end of his session cannot make one too many."""
 
 import threading
 import time
+from random import Random
 from types import TracebackType
 from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.retry import Backoff
 from fastzk.client.values import path_or_chroot
 from fastzk.defs import ANY_VERSION
 from fastzk.errors import (
@@ -34,8 +36,10 @@ from fastzk.errors import (
 from fastzk.recipes.away import Pauses
 from fastzk.recipes.holding import Hold, LossListener, LossListeners
 from fastzk.recipes.lock import Lock
-from fastzk.recipes.waiting import Steps, check_may_wait, left_until, wait_through
+from fastzk.recipes.waiting import ANSWER_S, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, texts_of
+
+_TRY_AGAIN_S, _TRY_AGAIN_S_MAX = 0.004, 0.1
 
 
 class Semaphore:
@@ -62,8 +66,13 @@ class Semaphore:
     @property
     def is_acquired(self) -> bool:
         """True while there is a lease that nobody else can have: its znode is there, as far as this client knows, and the session
-        is sure to live."""
-        return any(lease.is_sure for lease in list(self._leases))
+        is sure to live.  For a thread that has taken leases only these count."""
+        return self.is_acquired_by(threading.current_thread())
+
+    def is_acquired_by(self, owner: object) -> bool:
+        """As is_acquired; owner: as take() was told, in the place of this thread."""
+        leases = self._leases.copy()
+        return any(lease.is_sure for lease in [each for each, taker in leases.items() if taker is owner] or leases)
 
     def add_listener(self, listener: LossListener) -> None:
         """Has a function called with a LockLostError, on the client's callback thread, for each lease that is lost here."""
@@ -102,7 +111,7 @@ class Semaphore:
             while True:
                 try:
                     self._agree(ends)
-                    is_first = yield from line.take(blocking, ends)
+                    is_first = yield from (line.take(blocking, ends) if blocking else self._try_line(line))
                     is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends, owner))
                     line.give_back()
                     return is_taken
@@ -187,6 +196,16 @@ class Semaphore:
                 self.client.ensure_path(self.path, timeout=left_until(ends))
             except BadVersionError:
                 continue  # another one was faster
+
+    def _try_line(self, line: Lock) -> Steps[bool]:
+        """Becomes the first in the line, unless all leases are taken.  While one is free, others are there for a moment only."""
+        pauses, ends = Backoff(_TRY_AGAIN_S, _TRY_AGAIN_S_MAX, Random()), time.monotonic() + ANSWER_S
+        while not (yield from line.take(blocking=False)):
+            if time.monotonic() >= ends or len(self.client.get_children(self.path)) >= self.max_leases:
+                return False
+            line.news.clear()
+            yield line.news, pauses.next_s()
+        return True
 
     def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
         """As the first in the line.  False when none is free and nobody is to wait."""

@@ -233,7 +233,7 @@ class Taker:
         return False
 
     def _ending(self, item: _Reserved, is_done: bool) -> TransactionRequest:
-        transaction = self.client.transaction()
+        transaction = (self.client if is_done else self.client._unchecked).transaction()
         entry = paths.join(self._entries, item.name)
         if is_done:
             transaction.delete(entry, item.version)

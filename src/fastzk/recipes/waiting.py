@@ -105,16 +105,29 @@ class News(Flag):
 Steps = Generator[tuple[News, float | None], bool, _T]
 
 
+# What threads wait for in wait_through(), by their numbers.
+_awaited: dict[int, News] = {}
+
+
+def wake(thread_id: int) -> None:
+    """Has a thread that waits in a recipe look again."""
+    if (news := _awaited.get(thread_id)) is not None:
+        news.set()
+
+
 def wait_through(steps: Steps[_T]) -> _T:
     """Takes all steps in this thread, and gives what the recipe does."""
+    thread_id = threading.get_ident()
     try:
         news, timeout_s = next(steps)
         while True:
+            _awaited[thread_id] = news
             news, timeout_s = steps.send(news.wait(timeout_s))
     except StopIteration as done:
         return cast(_T, done.value)
     finally:
         steps.close()  # of use when the waiting itself was interrupted
+        _awaited.pop(thread_id, None)
 
 
 def check_may_wait(client: Client, what: str) -> None:

@@ -71,7 +71,7 @@ def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> 
         delete_later(client, path)
         return True
     try:
-        return client.delete(path, timeout=timeout_s)
+        return client._unchecked.delete(path, timeout=timeout_s)
     except (NoNodeError, SessionExpiredError):
         return False
     except BaseException as error:
@@ -88,4 +88,4 @@ def delete_later(client: Client, path: str) -> None:
         if isinstance(tried.exception, ConnectionLoss):
             when_back(client, partial(delete_later, client, path))
 
-    client.delete_async(path).on_failure(on_tried)
+    client._unchecked.delete_async(path).on_failure(on_tried)

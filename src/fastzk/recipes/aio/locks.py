@@ -188,7 +188,10 @@ class Semaphore(Recipe[recipes.Semaphore]):
     @property
     def is_acquired(self) -> bool:
         """True while there is a lease that nobody else can have; see recipes.Semaphore.is_acquired."""
-        return self._recipe.is_acquired
+        task = None
+        with suppress(RuntimeError):  # asked outside of the loop
+            task = asyncio.current_task()
+        return self._recipe.is_acquired_by(task)
 
     def add_listener(self, listener: LossListener) -> None:
         """Has a function called with a LockLostError, in the loop, for each lease that is lost here."""
