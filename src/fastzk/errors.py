@@ -247,7 +247,7 @@ class QuotaExceededError(ZookeeperError):
 
 @_coded(ErrorCode.THROTTLED_OP)
 class ThrottledOpError(ZookeeperError):
-    """The server is too busy and did not try; come back later."""
+    """More is asked than a quota allows, or the server is too busy; it did not try, so come back later."""
 
 
 # The client's own, which no server sends.

@@ -113,3 +113,19 @@ def connected_from(node: Node, address: bytes) -> ClientTwin:
     assert client.server.output(client.slot)
     client.server.output_sent(client.slot, len(client.server.output(client.slot)))
     return client
+
+
+def test_none_holds_for_the_super_user(node: Node) -> None:
+    owner, client = connected(node), connected_from(node, b"10.0.0.7")
+    assert ask(owner, 1, make_create(b"/a")) == [0]
+    for name in (b"/a", b"/zookeeper/clients/ip:10.0.0.7"):
+        set_quota(owner, name, b"count=-1,bytes=-1=;requestsPerSecond=2")
+    assert ask(client, EXISTS, see(b"/a"), 3) == [0, 0, THROTTLED]
+    say(client, 100, struct.pack(">i", 0) + packed(b"digest") + packed(b"super:x"))
+    ((slot, *_),) = client.server.asked()
+    client.server.admit(slot, 0, [("digest", "super:hash"), ("super", "")])
+    move(node)
+    assert answers(client) == [0]
+    node.now_ms += 1000
+    assert ask(client, EXISTS, see(b"/a"), 10) == [0] * 10
+    assert ask(owner, EXISTS, see(b"/a"), 3) == [0, 0, THROTTLED], "he takes nothing from the others, and gives them nothing"

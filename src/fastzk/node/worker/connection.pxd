@@ -95,6 +95,7 @@ ctypedef struct connection_t:
     uint32_t limits_version
     uint32_t limits_identities
     int64_t limits_counted
+    bint is_unlimited
     # Lists, by slot; -1 is the end.
     int32_t next_dirty
     int32_t next_held

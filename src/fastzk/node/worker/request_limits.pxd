@@ -9,7 +9,8 @@
 Theory of operation.  Each limit has a number, and each connection the set of those that are for its identities, as bits.  That is
 found anew when the limits have changed, or the identities.  While there is no limit no request looks at any of this.
 
-Rule: each worker of each node counts for itself."""
+Rule: each worker of each node counts for itself.
+Rule: none holds for the super user, who must be able to copy the tree, and to lift a limit."""
 
 from fastzk._core.memory.arena cimport arena_t
 from fastzk._core.memory.layout cimport buffer_t

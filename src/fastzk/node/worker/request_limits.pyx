@@ -127,6 +127,7 @@ cdef void find_clients(limits_t *l, connection_t *c) noexcept nogil:
     cdef int32_t id_size = 0
     cdef int i
     c.limited = 0
+    c.is_unlimited = False
     c.limits_version = l.version
     c.limits_identities = <uint32_t>buffer_live(&c.identities)
     jute_int(&r)
@@ -134,6 +135,9 @@ cdef void find_clients(limits_t *l, connection_t *c) noexcept nogil:
         scheme = jute_bytes(&r, &scheme_size)
         id = jute_bytes(&r, &id_size)
         if r.failed:
+            return
+        if scheme_size == 5 and memcmp(scheme, b"super", 5) == 0:
+            c.limited, c.is_unlimited = 0, True
             return
         for i in range(LIMITS_MAX):
             if l.of_clients >> i & 1 and l.limits[i].name is not NULL and is_named(
@@ -151,6 +155,8 @@ cdef uint64_t limits_of(limits_t *l, connection_t *c, int32_t op, const char *bo
             count(l, c, 0)
         c.limits_counted = 0
         find_clients(l, c)
+    if c.is_unlimited:
+        return 0
     which = c.limited
     if op == OPCODE_MULTI or op == OPCODE_MULTI_READ:
         body += MULTI_HEAD
