@@ -16,6 +16,7 @@ from kazoo.client import KazooClient
 from kazoo.security import make_acl
 
 from fastzk.cli import authority
+from fastzk.node.security.refused_certificates import read_refused
 from fastzk.testing.ensemble import Ensemble, free_ports, monitored, wait_for
 from support.certificates import Authority, has_openssl
 from support.command import PROGRAM, environment, fastzk
@@ -144,6 +145,15 @@ def test_a_key_is_its_owner_s_and_stays(tmp_path: Path) -> None:
     x509.load_pem_x509_certificate(before["node.h1.crt"]).verify_directly_issued_by(renewed)
     assert end(certs / "node.h1.crt") == end(certs / "ca.crt"), "it would outlive its signer's"
     assert json.loads(told)["key"] == str(certs / "node.h1.key")
+
+
+def test_the_earlier_certificates_of_a_key_can_be_refused(tmp_path: Path) -> None:
+    certs, made = tmp_path / "certs", []
+    fastzk(tmp_path, "cert", "ca", "--dir", str(certs))
+    for words in ([], ["--renew"], ["--renew"]):
+        fastzk(tmp_path, "cert", "client", "eve", "--dir", str(certs), *words)
+        made.append(authority.der(x509.load_pem_x509_certificate((certs / "client.eve.crt").read_bytes())))
+    assert list(map(read_refused(certs / "client.eve.earlier").has, made)) == [True, True, False]
 
 
 def test_what_cannot_be_is_said(tmp_path: Path) -> None:

@@ -224,3 +224,17 @@ def test_a_certificate_that_makes_no_sense_is_refused_with_the_reason() -> None:
     damaged[damaged.index(bytes.fromhex("a003020102")) + 4] = 103
     with pytest.raises(ValueError, match="103 is not a valid X509 version"):
         authority.read_chain(ssl.DER_cert_to_PEM_cert(bytes(damaged)).encode())
+
+
+def test_who_adds_to_a_list_that_cannot_count_hears_of_it(files: Files, told: Callable) -> None:
+    files.write("refused", "")
+    paths = [files.directory / name for name in ("node.crt", "node.key", "ca.crt")]
+    watched = CertificateFiles(TlsConfig(Address("127.0.0.1", 1), *paths, refused=files.directory / "refused"))
+    watched.look(NOW)
+    told()
+    for name, text in (("node.key", "no key"), ("refused", "serial=01\n")):
+        files.write(name, text)
+        watched.look(NOW)
+        watched.look(NOW)
+        ((level, said),) = told()
+        assert (level, said.endswith("nor does a change of --tls-crl count")) == (logging.ERROR, True)

@@ -4,6 +4,7 @@
     ca.key            its key: whoever has it can be everybody, unless it has a password; no node needs it
     node.NAME.crt     and .key: a node's
     client.NAME.crt   and .key: a client's
+    *.earlier         the numbers of the certificates that a key had before, for --tls-crl
 
 Rules: a key is its owner's alone (mode 0600) and is never replaced.  --renew makes a new certificate for the key that is there, in
 one step, so a running node finds a pair that fits at any time."""
@@ -149,7 +150,7 @@ class _Pair:
         if self._is_new:
             for path in (self.path("key"), self.path("crt")):
                 if path.exists():
-                    text = "--renew makes a new certificate for its key; if that was stolen, remove both files first"
+                    text = "--renew makes a new certificate for its key; if that was stolen, refuse it, and remove its files first"
                     raise click.ClickException(f"{path} is there, and stays as it is; {text}")
             self.key: Key = library.new_key(wanted.is_rsa)
             return
@@ -162,7 +163,7 @@ class _Pair:
                 raise click.ClickException(f"{self.path('crt')} is the certificate of another key than {self.path('key')}")
 
     def path(self, kind: str) -> Path:
-        """Of the key or of the certificate."""
+        """Of the key, the certificate, or the numbers of earlier ones."""
         return self._stem.with_name(f"{self._stem.name}.{kind}")
 
     def write(self, connection: Connection, made: x509.Certificate, signers: Sequence[x509.Certificate], what: str) -> None:
@@ -179,6 +180,11 @@ class _Pair:
             except BaseException:
                 key.unlink()  # half a key would have to be removed by hand
                 raise
+        if self.chain and signers:  # it stays good, also for who steals the key
+            with self.path("earlier").open("a", encoding="ascii") as file:
+                file.write(f"serial={self.chain[0].serial_number:X}  # good until {self.chain[0].not_valid_after_utc:%Y-%m-%d}\n")
+                file.flush()
+                sync(file.fileno())
         with replacing(certificate) as file:
             file.write(self._library.chain_text(made, signers))
             os.fchmod(file.fileno(), 0o644)

@@ -80,7 +80,7 @@ class CertificateFiles:
         self._tells = tells
         paths = (tls.certificate, tls.key, tls.key_password, tls.authorities, tls.refused)
         self._paths = [path for path in paths if path is not None]
-        self._seen = self._marks()
+        self._seen = self._failed = self._marks()  # when they were read last, and when that has failed last
         self.used = self._read(tls)
         self._next: Loaded | None = None  # newer, and not valid yet or any more
         self._told: list[Fault] = []
@@ -134,7 +134,10 @@ class CertificateFiles:
             self._next = self._read(self._tls)
         except ConfigError as error:
             text = f"the certificates have changed and cannot be used, those from before stay in use: {error}"
-            return [Fault(logging.ERROR, text)]
+            fault = Fault(logging.ERROR, text + ("; nor does a change of --tls-crl count" if self._tls.refused else ""))
+            if marks != self._failed:
+                self._failed, self._told = marks, [each for each in self._told if each != fault]
+            return [fault]
         self._seen = marks
         # Again with each change: who adds to the list of what is refused must hear that it does not count.
         self._told = [fault for fault in self._told if fault not in self._shutting_out()]
