@@ -277,6 +277,9 @@ def test_an_import_of_nothing_is_told(hosts: str, tmp_path: Path) -> None:
         (b'{"path": "/", "data": "new"}, {}', "line 1 of {}: "),
         (b'{"path": "/", "data": "new", "acl": ["world:anyone:r"]}', "line 1 of {}: acl is text, as in world:anyone:cdrwa"),
         (b'{"path": "/", "data": "new", "acl": "digest:\\ud800:r"}', "line 1 of {}: "),
+        (b'{"path": "/", "data": "new", "acl": ""}', 'line 1 of {}: acl is text, as in world:anyone:cdrwa, not ""'),
+        (b'{"path": "/", "data": "new"}\n{"path": "/db", "acl": "wrld:anyone:r"}', "line 2 of {}: wrld:anyone names nobody"),
+        (b'{"path": "/", "data": "new"}\n{"path": "/db", "acl": "auth::r,ip:1.2.3:r"}', "line 2 of {}: ip:1.2.3 names nobody"),
         (b'{"path": "/", "data": "new"}' + b"[" * 100_000, "line 1 of {}: "),
     ],
 )
@@ -314,6 +317,47 @@ def test_an_import_opens_nothing_that_is_closed(hosts: str, client: Client, do: 
     file.write_text('{"path": "/", "data": "new", "acl": "ip:10.0.0.1:cdrwa"}')
     assert "the ACL of /app, or of its parent, does not allow it" in do(f"import /app {file}", code=1)
     assert client.get("/app")[0] != b"new"
+
+
+@pytest.mark.parametrize(
+    ("now", "copied", "later"),
+    [
+        ("ip:127.0.0.1:cdrwa", "world:anyone:r", "ip:127.0.0.1:r"),
+        ("ip:127.0.0.1:cdrwa", "world:anyone:r,sasl:bob:a", "sasl:bob:a,ip:127.0.0.1:r"),
+        ("ip:127.0.0.1:cdrwa,world:anyone:r", "world:anyone:rw", "world:anyone:r,ip:127.0.0.1:w"),
+        ("world:anyone:cdrwa", "world:anyone:r", "world:anyone:r"),
+    ],
+)
+def test_nor_does_one_that_takes_rights_away(client: Client, do: Do, tmp_path: Path, now: str, copied: str, later: str) -> None:
+    do(f"create /app old {now}")
+    (tmp_path / "tree").write_text(json.dumps({"path": "/", "data": "new", "acl": copied}))
+    do(f"import /app {tmp_path}/tree")
+    assert (do("getAcl /app").strip(), client.get("/app")[0]) == (later, b"new")
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "says"),
+    [
+        ("create /app secret ''", 2, "the ACL is empty"),
+        ("create /app secret auth::cdrwa", 1, "auth::PERMS needs somebody who has logged in"),
+        ("setquota ip:nonsense -r 5", 2, "no client is called ip:nonsense"),
+        ("setquota user:bob -r 5", 2, "no client is called user:bob"),
+        (f"setquota /app -B {2**63}", 2, "is not in the range"),
+        ("addauth digest bob top-secret", 2, "with a colon"),
+        ("addauth digest -top-secret", 2, "with a colon"),
+    ],
+)
+def test_a_slip_in_who_may_what_changes_nothing(client: Client, do: Do, line: str, code: int, says: str) -> None:
+    told = do(line, code=code)
+    assert (says in told, "top-secret" in told) == (True, False)
+    assert (client.exists("/app"), client.get_children("/zookeeper/quota")) == (None, [])
+
+
+def test_the_history_has_no_password_behind_a_mistyped_command(client: Client, do: Do) -> None:
+    for line in ("adauth digest bob:top-secret", "login sasl bob:top-secret", "adauth sasl:bob:top-secret", "lss /digest"):
+        do(line, code=2)
+    told = do("history")
+    assert ("top-secret" in told, "lss /digest" in told) == (False, True)
 
 
 def test_an_export_is_its_owners_alone(hosts: str, client: Client, do: Do, tmp_path: Path) -> None:

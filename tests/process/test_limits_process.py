@@ -123,6 +123,7 @@ def test_a_quota_of_requests_holds_at_a_worker_that_begins_later(tmp_path: Path)
         fastzk(tmp_path, "-s", server, "setquota", "/a", "-r", "3", "-N", "100")
         wait_for(lambda: errors() == {0, -127}, SECONDS, "ThrottledOp")
         assert "requests in a second" in fastzk(tmp_path, "-s", server, "listquota", "/a").stdout
+        assert "more often than a quota allows" in fastzk(tmp_path, "-s", server, given="get /a\n" * 100, code=1).stderr
         node.kill_worker()
         wait_for(lambda: monitored(node.zk), SECONDS, "another worker")
         assert -127 in errors()

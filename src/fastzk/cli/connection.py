@@ -4,13 +4,14 @@ Rules: answers go to standard output, all else to standard error.  With `-o json
 Errors say what happened and what to do (told())."""
 
 import os
+import re
 import sys
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from fastzk.cli.places import SCHEME, Credentials, Place, TlsFiles, why_refused
-from fastzk.cli.texts import json_line, json_of_event, text_of_event
+from fastzk.cli.texts import IDS, json_line, json_of_event, text_of_event
 from fastzk.client.client import Client
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, KeeperState
@@ -22,6 +23,7 @@ from fastzk.errors import (
     ConfigurationError,
     ConnectionLoss,
     FastzkError,
+    InvalidACLError,
     InvalidPathError,
     LockTimeout,
     NoAuthError,
@@ -31,6 +33,7 @@ from fastzk.errors import (
     NotEmptyError,
     NoWatcherError,
     SessionClosedRequireSaslError,
+    ThrottledOpError,
     TlsError,
     UnimplementedError,
 )
@@ -39,6 +42,7 @@ from fastzk.transport.spoken import NATIVE, ZOOKEEPER, advice
 if TYPE_CHECKING:
     from fastzk.cli.gateway import Gateway
 
+_CREDENTIAL = re.compile(r"digest:|auth:|sasl:\S*:|\b(?:digest|sasl)\s+\S+:")  # also behind a mistyped command
 CONNECT_S_MAX = 5.0  # unless --connect-timeout says otherwise
 WHO = "--auth-file FILE says who you are"
 WHO_RULES = "--auth-file FILE or --tls-cert FILE says who you are, and --super-user or --super-digest-file at the nodes who that is"
@@ -169,7 +173,7 @@ def wait_connected(client: Client, seconds: float = CONNECT_S_MAX) -> None:
 def may_hold_secret(line: str) -> bool:
     """True for what no history should have."""
     line = line.lstrip().lower()
-    return line.startswith("addauth") or "digest:" in line or "auth:" in line
+    return line.startswith("addauth") or _CREDENTIAL.search(line) is not None
 
 
 def check_input() -> None:
@@ -235,6 +239,11 @@ def told(error: FastzkError, place: Place) -> str:
             return where
         case TlsError():
             return f"{where}; --tls-ca FILE says whom you believe there, --tls-cert FILE who you are"
+        case InvalidACLError():
+            return f"the servers do not take that ACL for {where}: {IDS}; auth::PERMS needs somebody who has logged in"
+        case ThrottledOpError() if not place.is_zookeeper:
+            way = "`listquota` tells it, `setquota -r` raises it, and none holds for the super user"
+            return f"{where} was asked for more often than a quota allows, of a znode at or above it or of this client; {way}"
         case UnimplementedError():
             return f"{servers} is of a version that does not know how to do this"
         case NoWatcherError():

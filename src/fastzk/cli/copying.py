@@ -16,7 +16,9 @@ import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import reduce
 from itertools import islice
+from operator import or_
 from typing import Any, NamedTuple
 
 import click
@@ -145,7 +147,7 @@ class _Making:
 def put(client: Client, top: str, znodes: Sequence[Copied], is_mirror: bool = False) -> Changes:
     """Makes znodes below a top, whose parents are there or come first; those that are there get what differs.
 
-    Data opens nothing, but for a mirror: an ACL that only allows more than the one that is there counts where it comes alone."""
+    Data opens nothing, but for a mirror: see _beside_data()."""
     wanted = [placed(top, each.path) for each in znodes]
     missing: list[Copied] = []
     closing: list[tuple[str, list[ACL]]] = []
@@ -156,9 +158,10 @@ def put(client: Client, top: str, znodes: Sequence[Copied], is_mirror: bool = Fa
             now = acl.get()[0]
             if each.data is not None and each.data != _seen(data):
                 writing.append((path, each.data))
-            if each.acl is not None and each.acl != now and (is_mirror or each.data is None or not _allows_all(each.acl, now)):
-                opening.append((path, each.acl))
-                if (between := _between(now, each.acl)) != now:
+            later = each.acl if each.acl is None or is_mirror or each.data is None else _beside_data(each.acl, now)
+            if later is not None and later != now:
+                opening.append((path, later))
+                if (between := _between(now, later)) != now:
                     closing.append((path, between))
         except NoNodeError:
             missing.append(each)
@@ -230,6 +233,22 @@ def _seen(data: AsyncResult[tuple[bytes, ZnodeStat]]) -> bytes | None:
         return data.get()[0]
     except NoAuthError:
         return None
+
+
+def _beside_data(copied: list[ACL], now: list[ACL]) -> list[ACL]:
+    """The ACL of a znode that gets a copy's data: the copy's if that takes a right from somebody, but with no new one for all."""
+    if _allows_all(copied, now):
+        return now
+    opened = _of_anyone(copied) & ~_of_anyone(now)
+    if not opened:
+        return copied
+    named = [entry._replace(perms=entry.perms & ~opened) if entry.id == ANYONE else entry for entry in copied]
+    named += [entry._replace(perms=entry.perms & opened) for entry in now]
+    return [entry for entry in named if entry.perms] or now
+
+
+def _of_anyone(acl: list[ACL]) -> int:
+    return reduce(or_, [entry.perms for entry in acl if entry.id == ANYONE], 0)
 
 
 def _allows_all(later: list[ACL], now: list[ACL]) -> bool:

@@ -20,13 +20,14 @@ import click
 
 from fastzk import paths
 from fastzk.cli.connection import WHO_RULES, Connection, filled, pass_connection
-from fastzk.cli.texts import json_of_stat, text_of_stat
+from fastzk.cli.texts import is_valid_id, json_of_stat, text_of_stat
 from fastzk.cli.walking import below
 from fastzk.cli.znodes import STAT_OPTION, WATCH_OPTION, Watch
 from fastzk.client.client import Client
 from fastzk.client.hosts import members_in, tls_members_in
 from fastzk.client.transaction import TransactionRequest
 from fastzk.config import ConfigError
+from fastzk.data import Id
 from fastzk.errors import (
     BadArgumentsError,
     ConnectionLoss,
@@ -42,6 +43,7 @@ from fastzk.errors import (
 from fastzk.text_files import lines_of
 
 _MEMBER = re.compile(r"server\.(?P<id>\d+)\s*=\s*(?P<where>\S.*)")
+_LIMIT = click.IntRange(-1, 2**63 - 1)  # a larger one no server can read
 _QUOTAS = "/zookeeper/quota"
 _LIMITS, _STATISTICS = "zookeeper_limits", "zookeeper_stats"
 # The options of setquota and delquota, and what they mean in the text.
@@ -167,12 +169,12 @@ def reconfig(
 
 @click.command()
 @click.argument("path", callback=filled)
-@click.option("-n", "count", type=click.IntRange(min=-1), help=_HELP["-n"])
-@click.option("-b", "bytes_", type=click.IntRange(min=-1), help=_HELP["-b"])
-@click.option("-N", "count_hard", type=click.IntRange(min=-1), help=_HELP["-N"])
-@click.option("-B", "bytes_hard", type=click.IntRange(min=-1), help=_HELP["-B"])
-@click.option("-r", "per_second", type=click.IntRange(min=-1), help=_HELP["-r"])
-@click.option("-u", "under_way", type=click.IntRange(min=-1), help=_HELP["-u"])
+@click.option("-n", "count", type=_LIMIT, help=_HELP["-n"])
+@click.option("-b", "bytes_", type=_LIMIT, help=_HELP["-b"])
+@click.option("-N", "count_hard", type=_LIMIT, help=_HELP["-N"])
+@click.option("-B", "bytes_hard", type=_LIMIT, help=_HELP["-B"])
+@click.option("-r", "per_second", type=_LIMIT, help=_HELP["-r"])
+@click.option("-u", "under_way", type=_LIMIT, help=_HELP["-u"])
 @pass_connection
 def setquota(connection: Connection, /, path: str, **given: int | None) -> None:
     """Limits what PATH and all below it may hold, and how often it is asked; limits that are not named stay as they are.
@@ -184,6 +186,11 @@ def setquota(connection: Connection, /, path: str, **given: int | None) -> None:
     is_client = not path.startswith("/")
     if changed.keys() & ({"count", "bytes", "countHardLimit", "byteHardLimit"} if is_client else {"requestsUnderWay"}):
         raise click.UsageError("-u is for a client, as ip:10.0.0.7, and -n, -b, -N, -B are for a path")
+    scheme, colon, name = path.partition(":")
+    if is_client and colon and not _is_client(scheme, name):
+        raise click.UsageError(
+            f"no client is called {path}: it is ip:ADDRESS, digest:USER, sasl:NAME or x509:CN=NAME, as `whoami` says"
+        )
     client = _quota_client(connection)
     if not is_client and client.exists(path) is None:
         raise NoNodeError(path)
@@ -367,6 +374,10 @@ def _home_of(path: str) -> str:
     if path == "/" or f"{path}/".startswith("/zookeeper/"):
         raise click.UsageError(f"{path} cannot have a quota")
     return _QUOTAS + path
+
+
+def _is_client(scheme: str, name: str) -> bool:
+    return scheme in ("ip", "digest", "sasl", "x509") and bool(name) and (scheme != "ip" or is_valid_id(Id(scheme, name)))
 
 
 def _check_alone(client: Client, path: str) -> None:

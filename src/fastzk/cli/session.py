@@ -27,7 +27,18 @@ def whoami(connection: Connection) -> None:
     connection.say(found, "\n".join(found))
 
 
-@click.command()
+class _WithSecret(click.Command):
+    """Says what is wrong with its words without repeating them."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(ctx, args)
+        except click.UsageError:
+            how = "it is `addauth digest USER:PASSWORD`, with a colon; what has a space stands in quotes"
+            raise click.UsageError(how, ctx) from None
+
+
+@click.command(cls=_WithSecret)
 @click.argument("scheme")
 @click.argument("credential", required=False)
 @pass_connection

@@ -8,6 +8,7 @@ import base64
 import binascii
 import json
 import re
+import struct
 import sys
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
@@ -19,6 +20,7 @@ import click
 from fastzk.data import ACL, Id, WatchedEvent, ZnodeStat
 from fastzk.defs import EventType, Perms
 
+IDS = "there are world:anyone, digest:USER:HASH, sasl:NAME, x509:CN=NAME, ip:ADDRESS and ip:ADDRESS/BITS"
 # The shortest id behind which an entry can end.  It may have commas: exports were written so.
 _ENTRY = re.compile(
     r"""\s*(?P<scheme>[^\s:,"]+):(?:(?P<quoted>"(?:\\.|[^"\\])*+")|(?P<id>(?!").*?)):(?P<perms>[cdrwa]*)\s*(?=,|$)""", re.DOTALL
@@ -126,6 +128,14 @@ def acl_of(text: str) -> list[ACL]:
         found.append(ACL(sum(int(_PERMS[letter]) for letter in set(entry["perms"])), Id(entry["scheme"], name)))
         at = entry.end() + 1
     return found
+
+
+def is_valid_id(named: Id) -> bool:
+    """Whether fastzk's nodes take it in an ACL."""
+    from fastzk._core.tree.acl import cleaned  # few commands need it
+
+    texts = [struct.pack("!i", len(each)) + each for each in (named.scheme.encode(), named.id.encode())]
+    return cleaned(struct.pack("!ii", 1, Perms.READ) + b"".join(texts)) is not None
 
 
 def text_of_event(event: WatchedEvent) -> str:

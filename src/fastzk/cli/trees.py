@@ -14,7 +14,7 @@ import os
 import re
 import stat
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import lru_cache
 from itertools import chain
@@ -28,7 +28,7 @@ from fastzk.cli.connection import Connection, check_output, filled, given, pass_
 from fastzk.cli.copying import ANYONE, Copied, batches, copy, tell_numbers
 from fastzk.cli.files import replacing
 from fastzk.cli.reading import read
-from fastzk.cli.texts import acl_of, data_of_json, json_line, json_of_data, text_encoder, text_of_acl
+from fastzk.cli.texts import IDS, acl_of, data_of_json, is_valid_id, json_line, json_of_data, text_encoder, text_of_acl
 from fastzk.cli.walking import levels, paths_in, tell_closed
 from fastzk.client.client import Client
 from fastzk.client.values import checked_path
@@ -137,7 +137,7 @@ def import_(connection: Connection, path: str, file: str) -> None:
         text = text_of(source, name)
     if not text.strip():
         click.echo(f"fastzk: there is nothing in {name}; has the export failed?", err=True)
-    znodes = _parsed(text, name)
+    znodes = _parsed(text, name, _acl_of if connection.place.is_zookeeper else _valid_acl_of)
     count = len(znodes)
     for each in list(znodes):
         while (each := paths.parent_of(each)) not in znodes:
@@ -160,6 +160,17 @@ def line_of(znode: Copied) -> str:
 # Most znodes of a tree have one of a few ACLs.
 _text_of_acl = lru_cache(text_of_acl)
 _acl_of = lru_cache(acl_of)
+_ReadAcl = Callable[[str], list[ACL]]
+
+
+@lru_cache
+def _valid_acl_of(text: str) -> list[ACL]:
+    """One that fastzk's nodes take; ZooKeeper's servers may know further schemes.  Raises ValueError, click.BadParameter."""
+    entries = acl_of(text)
+    for entry in entries:
+        if entry.id.scheme != "auth" and not is_valid_id(entry.id):
+            raise ValueError(f"{entry.id.scheme}:{entry.id.id.partition(':')[0]} names nobody: {IDS}")
+    return entries
 
 
 @lru_cache
@@ -192,7 +203,7 @@ def _is_open_file(file: IO[str]) -> bool:
     return stat.S_ISREG(mode) and bool(mode & stat.S_IROTH)
 
 
-def _parsed(text: str, name: str) -> dict[str, Copied]:
+def _parsed(text: str, name: str, read_acl: _ReadAcl = _valid_acl_of) -> dict[str, Copied]:
     """What an export says, by path.  Raises click.ClickException, naming the line that is wrong."""
     found: dict[str, Copied] = {}
     is_array = text.lstrip().startswith("[")
@@ -203,7 +214,7 @@ def _parsed(text: str, name: str) -> dict[str, Copied]:
             json.loads(text)  # or its end may be missing
         while (begin := between.match(text, at).end()) < len(text):  # type: ignore[union-attr]  # it always matches
             entry, at = _DECODER.raw_decode(text, begin)
-            new = _znode(entry)
+            new = _znode(entry, read_acl)
             if (old := found.get(new.path)) is not None:
                 new = Copied(new.path, old.data if new.data is None else new.data, old.acl if new.acl is None else new.acl)
             found[new.path] = new
@@ -215,13 +226,13 @@ def _parsed(text: str, name: str) -> dict[str, Copied]:
     return found
 
 
-def _znode(entry: Any) -> Copied:
+def _znode(entry: Any, read_acl: _ReadAcl) -> Copied:
     """Raises ValueError, click.BadParameter."""
     if not isinstance(entry, dict) or not isinstance(entry.get("path"), str) or not entry["path"].startswith("/"):
         raise ValueError('a znode is {"path": "/...", "data": ..., "acl": ...}')
     if not entry.keys() <= _FIELDS:
         raise ValueError(f"{next(key for key in entry if key not in _FIELDS)!r} is not among path, data and acl")
-    if not isinstance(entry.get("acl") or "", str):
-        raise ValueError(f"acl is text, as in world:anyone:cdrwa, not {json.dumps(entry['acl']):.60}")
+    if (acl := entry.get("acl")) is not None and not (acl and isinstance(acl, str)):
+        raise ValueError(f"acl is text, as in world:anyone:cdrwa, not {json.dumps(acl):.60}")
     data = data_of_json(entry["data"]) if "data" in entry else None
-    return Copied(checked_path(entry["path"]), data, _acl_of(entry["acl"]) if entry.get("acl") else None)
+    return Copied(checked_path(entry["path"]), data, read_acl(acl) if acl else None)

@@ -136,7 +136,7 @@ def exists(connection: Connection, path: str) -> int:
 @click.command(cls=WithData)
 @click.argument("path", callback=filled)
 @click.argument("data", default="")
-@click.argument("acl", default="")
+@click.argument("acl", required=False)
 @click.option("-s", "is_sequential", is_flag=True, help="A number is appended.")
 @click.option("-e", "is_ephemeral", is_flag=True, help="It goes with the session.")
 @click.option("-c", "is_container", is_flag=True, help="It goes some time after its last child.")
@@ -147,7 +147,7 @@ def create(
     connection: Connection,
     path: str,
     data: str,
-    acl: str,
+    acl: str | None,
     is_sequential: bool,
     is_ephemeral: bool,
     is_container: bool,
@@ -157,8 +157,10 @@ def create(
     """Makes PATH with DATA (- reads it from standard input) and ACL, as in world:anyone:cdrwa."""
     if is_ephemeral and not connection.is_shell:
         raise click.UsageError("an ephemeral znode would go with this command; make it in the shell, or see `lock` and `elect`")
+    if acl == "":
+        raise click.BadParameter("the ACL is empty, as of a variable that is not set; without one the znode is open to all")
     try:
-        entries = _typed_acl(acl) if acl else None
+        entries = None if acl is None else _typed_acl(acl)
     except click.BadParameter as error:
         raise click.BadParameter(f"{error.message}; DATA with a space in it stands in quotes") from None
     try:
