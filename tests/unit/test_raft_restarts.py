@@ -102,3 +102,17 @@ def test_who_may_not_lead_does_not_ask_for_its_longer_log() -> None:
     peer = restarted(4, 9)
     peer.step(Vote(2, 2, 2, 1, is_pre=True))
     assert peer.role is Role.FOLLOWER
+
+
+@pytest.mark.parametrize("has_heard_of_it", [False, True])
+def test_nobody_votes_in_an_epoch_that_a_log_shows_to_be_won(has_heard_of_it: bool) -> None:
+    """An older copy may have voted there, for the winner."""
+    peer = restarted(1, 5)
+    if has_heard_of_it:
+        peer.step(VoteReply(3, 2, False, True))
+    peer.step(Vote(3, 3, 6, 2, is_pre=True))
+    assert peer.ready().hard_state == (2, 1)
+    peer.step(Vote(2, 2, 5, 1, is_pre=False))
+    assert messages(peer) == [(2, VoteReply(1, 2, False, False, asker=0))]
+    peer.step(Vote(2, 3, 5, 1, is_pre=False))
+    assert peer.vote == 2

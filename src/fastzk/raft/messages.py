@@ -62,7 +62,7 @@ class Range:
 
 @dataclass(frozen=True, slots=True)
 class Vote:
-    """Asks for a vote in `epoch`.  A pre-vote asks only whether one would be given: nobody's epoch or vote moves."""
+    """Asks for a vote in `epoch`.  A pre-vote asks only whether one would be given: it begins no epoch."""
 
     sender: int
     epoch: int
