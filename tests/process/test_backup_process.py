@@ -317,18 +317,20 @@ def test_what_is_taken_from_a_node_that_is_left_alone_is_told_as_old(ensemble: E
     assert fastzk(tmp_path, "backup", str(alone.data_dir), str(file)).stderr == "", "who has ended a node knows it"
 
 
-def test_a_doubtful_backup_replaces_no_newer_one(disk: Path, tmp_path: Path) -> None:
+def test_a_node_that_is_down_replaces_no_newer_backup(disk: Path, tmp_path: Path) -> None:
     copy, file = tmp_path / "copy", tmp_path / "today"
     with Ensemble(1, disk) as ensemble:
         node = ensemble.node(1)
         fastzk(tmp_path, "-s", node.native_host, "create", "/old", "old")
         node.stop()
-        shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("vote", "run"))
+        shutil.copytree(node.data_dir, copy, ignore=shutil.ignore_patterns("run"))
         ensemble.restart(node)
         fastzk(tmp_path, "-s", node.native_host, "create", "/new", "new")
         node.stop()
         fastzk(tmp_path, "backup", str(node.data_dir), str(file))
     newer = file.read_bytes()
+    assert "is a newer backup, and stays" in fastzk(tmp_path, "backup", str(copy), str(file), code=1).stderr
+    (copy / "vote").unlink()
     told = fastzk(tmp_path, "backup", str(copy), str(file), code=1).stderr
     assert ("the newest writes may be missing" in told, "is a newer backup, and stays" in told) == (True, True)
     assert (file.read_bytes(), list(tmp_path.glob(".today*"))) == (newer, [])

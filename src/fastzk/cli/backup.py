@@ -43,11 +43,11 @@ def _named_file(context: click.Context, parameter: click.Parameter, text: str) -
 def backup(connection: Connection, data_dir: str, file: Path) -> int:
     """Writes all that the node of DATA_DIR holds to FILE, whether it runs or not; only you can read that.
 
-    One that is there is replaced once all is written.
+    One that is there is replaced once all is written; but a newer backup stays, if the node is down or cut off: that gives 1.
 
-    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last, unless
-    it is a newer backup."""
+    Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last."""
     from fastzk.node.admin.outside_query import read_newest
+    from fastzk.storage.directory_lock import is_in_use
     from fastzk.storage.steady_file import SteadyFile
     from fastzk.storage.stored_state import write_state
 
@@ -67,7 +67,7 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
             writer = SteadyFile if is_regular else BufferedWriter
             with writer(FileIO(whole.fileno(), "w", closefd=False)) as target:
                 state = read_newest(data_dir)
-                if is_regular and (state.is_cut_off or state.doubt):
+                if is_regular and (state.is_cut_off or not is_in_use(data_dir)):
                     _spare_newer(file, state)
                 write_state(state, target)
     znodes, zxid, time_ms = state.machine.counts["znodes"], state.end.last_zxid, state.end.last_time_ms

@@ -26,6 +26,7 @@ import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -60,25 +61,6 @@ class Told:
         """Whether these are news."""
         was_empty, self._is_empty = self._is_empty, not (settings.version or settings.values)
         return not (was_empty and self._is_empty)
-
-
-class _Values(dict[str, Any]):
-    """What a function is given to change.  It keeps the defaults that get() and pop() were called with."""
-
-    defaults: tuple[object, ...] = ()
-
-    def get(self, key: str, default: Any = None, /) -> Any:
-        self.defaults += (default,)
-        return super().get(key, default)
-
-    def pop(self, key: str, /, *default: Any) -> Any:
-        self.defaults += default
-        return super().pop(key, *default)
-
-
-def _is_whole(made: Mapping[str, Any], parts: Sequence[dict[str, Any]]) -> bool:
-    """Whether what a function returns is meant as all values: `values.pop("db", {})` gives a part, or its default."""
-    return not any(made is part or made in getattr(part, "defaults", ()) for part in parts)
 
 
 def _mappings_in(value: Any) -> Iterator[dict[str, Any]]:
@@ -189,10 +171,11 @@ class Configuration:
         while True:
             data, stat = self._read()
             before = self.settings_of(data, stat)
-            values = json.loads(json.dumps(before.values), object_hook=_Values)
+            values = deepcopy(before.values)
             own = list(_mappings_in(values))
             made = change(values)
-            if isinstance(made, Mapping) and _is_whole(made, [*own, *_mappings_in(values)]):
+            # Not one that was there: `lambda values: values.pop("db")` gives what it removes.
+            if isinstance(made, Mapping) and not any(made is each for each in (*own, *_mappings_in(values))):
                 values = dict(made)
             data = _encoded(values)
             if data == json.dumps(before.values, sort_keys=True).encode():  # to Python True is 1
