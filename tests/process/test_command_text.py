@@ -322,9 +322,9 @@ def test_an_import_opens_nothing_that_is_closed(hosts: str, client: Client, do: 
 @pytest.mark.parametrize(
     ("now", "copied", "later"),
     [
-        ("ip:127.0.0.1:cdrwa", "world:anyone:r", "ip:127.0.0.1:r"),
-        ("ip:127.0.0.1:cdrwa", "world:anyone:r,sasl:bob:a", "sasl:bob:a,ip:127.0.0.1:r"),
-        ("ip:127.0.0.1:cdrwa,world:anyone:r", "world:anyone:rw", "world:anyone:r,ip:127.0.0.1:w"),
+        ("ip:127.0.0.1:cdrwa", "world:anyone:r", "ip:127.0.0.1:cdrwa"),
+        ("ip:127.0.0.1:cdrwa", "world:anyone:r,sasl:bob:a", "ip:127.0.0.1:cdrwa"),
+        ("ip:127.0.0.1:cdrwa", "ip:127.0.0.1:r,sasl:bob:a", "ip:127.0.0.1:r,sasl:bob:a"),
         ("world:anyone:cdrwa", "world:anyone:r", "world:anyone:r"),
     ],
 )

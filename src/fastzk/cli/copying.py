@@ -16,9 +16,7 @@ import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from functools import reduce
 from itertools import islice
-from operator import or_
 from typing import Any, NamedTuple
 
 import click
@@ -236,19 +234,13 @@ def _seen(data: AsyncResult[tuple[bytes, ZnodeStat]]) -> bytes | None:
 
 
 def _beside_data(copied: list[ACL], now: list[ACL]) -> list[ACL]:
-    """The ACL of a znode that gets a copy's data: the copy's if that takes a right from somebody, but with no new one for all."""
-    if _allows_all(copied, now):
-        return now
-    opened = _of_anyone(copied) & ~_of_anyone(now)
-    if not opened:
-        return copied
-    named = [entry._replace(perms=entry.perms & ~opened) if entry.id == ANYONE else entry for entry in copied]
-    named += [entry._replace(perms=entry.perms & opened) for entry in now]
-    return [entry for entry in named if entry.perms] or now
+    """The ACL of a znode that gets a copy's data: the copy's if that takes a right from somebody, and does not show it to all."""
+    return now if _allows_all(copied, now) or (is_open(copied) and not is_open(now)) else copied
 
 
-def _of_anyone(acl: list[ACL]) -> int:
-    return reduce(or_, [entry.perms for entry in acl if entry.id == ANYONE], 0)
+def is_open(acl: Sequence[ACL]) -> bool:
+    """True when everybody may read."""
+    return any(entry.id == ANYONE and entry.perms & Perms.READ for entry in acl)
 
 
 def _allows_all(later: list[ACL], now: list[ACL]) -> bool:

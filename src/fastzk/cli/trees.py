@@ -25,7 +25,7 @@ import click
 
 from fastzk import paths
 from fastzk.cli.connection import Connection, check_output, filled, given, pass_connection
-from fastzk.cli.copying import ANYONE, Copied, batches, copy, tell_numbers
+from fastzk.cli.copying import Copied, batches, copy, is_open, tell_numbers
 from fastzk.cli.files import replacing
 from fastzk.cli.reading import read
 from fastzk.cli.texts import IDS, acl_of, data_of_json, is_valid_id, json_line, json_of_data, text_encoder, text_of_acl
@@ -33,12 +33,10 @@ from fastzk.cli.walking import levels, paths_in, tell_closed
 from fastzk.client.client import Client
 from fastzk.client.values import checked_path
 from fastzk.data import ACL
-from fastzk.defs import Perms
 from fastzk.text_files import text_of
 
 _DECODER = json.JSONDecoder()
 _FIELDS = frozenset(Copied._fields)
-_READ = int(Perms.READ)
 _SPACE, _IN_ARRAY = re.compile(r"\s*"), re.compile(r"[\s,\[\]]*")
 
 
@@ -160,6 +158,7 @@ def line_of(znode: Copied) -> str:
 # Most znodes of a tree have one of a few ACLs.
 _text_of_acl = lru_cache(text_of_acl)
 _acl_of = lru_cache(acl_of)
+_is_open = lru_cache(is_open)
 _ReadAcl = Callable[[str], list[ACL]]
 
 
@@ -171,12 +170,6 @@ def _valid_acl_of(text: str) -> list[ACL]:
         if entry.id.scheme != "auth" and not is_valid_id(entry.id):
             raise ValueError(f"{entry.id.scheme}:{entry.id.id.partition(':')[0]} names nobody: {IDS}")
     return entries
-
-
-@lru_cache
-def _is_open(acl: tuple[ACL, ...]) -> bool:
-    """True when everybody may read."""
-    return any(entry.id == ANYONE and entry.perms & _READ for entry in acl)
 
 
 def _tell_count(connection: Connection, count: int) -> None:
