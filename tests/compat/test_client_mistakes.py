@@ -209,11 +209,14 @@ def test_nor_is_a_default_for_a_part_that_is_missing(clients: Clients) -> None:
     before = config.update(db="db1", jobs={"a": {}})
     for change in (
         lambda values: values.pop("gone", {}),
-        lambda values: values["jobs"].pop("gone", {"some": 1}),
+        lambda values: values["jobs"].pop("gone", None) or {},
+        lambda values: values.get("gone", {}).setdefault("gone", {}),
         lambda values: values.get("gone", {}).pop("gone", {}),
     ):
-        assert config.update(change) == before
-    assert config.update(lambda values: {name: value for name, value in values.items() if name == "gone"}).values == {}
+        with pytest.warns(RuntimeWarning, match="values.clear"):
+            assert config.update(change) == before
+    empty = config.update(lambda values: values.clear())
+    assert (empty.values, config.update(db="db2").values, config.rollback(empty.version).values) == ({}, {"db": "db2"}, {})
 
 
 def test_a_timeout_may_be_infinite(clients: Clients, run: Callable[..., Any]) -> None:

@@ -355,10 +355,12 @@ def test_who_has_lost_a_lock_gives_back_what_it_took_as_the_holder(clients: Clie
     assert recipes.LockingQueue(clients[1], "/queue").get(WAIT_S) == b"x"
 
 
-@pytest.mark.parametrize("waiting", ["queue", "lock", "barrier"])
+@pytest.mark.parametrize("waiting", ["queue", "lock", "barrier", "share"])
 def test_a_leader_that_waits_in_a_recipe_is_ended(clients: Clients, run: Run, waiting: str) -> None:
     election, other = Election(clients[0], "/leader"), Lock(clients[1], "/taken")
+    share = SetPartitioner(clients[1], "/shares", [1], time_boundary=10 * WAIT_S)
     waits = {
+        "share": share.wait_for_acquire,
         "queue": recipes.LockingQueue(clients[0], "/empty").get,
         "lock": Lock(clients[0], "/taken").acquire,
         "barrier": recipes.Barrier(clients[0], "/leader").wait,
@@ -370,18 +372,24 @@ def test_a_leader_that_waits_in_a_recipe_is_ended(clients: Clients, run: Run, wa
         with pytest.raises(LockLostError):
             leading.result(WAIT_S)
         wait_for(lambda: clients[0].get_ephemerals("/") == [], WAIT_S, "its place in the line to go")
+    share.finish()
 
 
 def test_a_forked_process_holds_nothing(clients: Clients) -> None:
     lock, leases = Lock(clients[0], "/lock"), Semaphore(clients[0], "/leases")
+    items, share = recipes.LockingQueue(clients[0], "/queue"), SetPartitioner(clients[0], "/shares", [1], time_boundary=0)
+    items.put(b"x")
+    assert (items.get(WAIT_S), share.wait_for_acquire(WAIT_S)) == (b"x", True)
     with lock, leases:
         if (pid := os.fork()) == 0:
             status = 1
             try:
-                lock.acquire()
-            except ForkedError:
+                for ask in (lock.acquire, items.get, lambda: share.acquired):
+                    with pytest.raises(ForkedError):
+                        ask()
                 status = 2 * (lock.is_acquired or leases.is_acquired)
             finally:
                 os._exit(status)
         assert os.waitpid(pid, 0)[1] == 0
         assert (lock.is_acquired, leases.is_acquired) == (True, True)
+    share.finish()

@@ -110,3 +110,16 @@ def test_a_lease_of_asyncio_that_is_taken_for_its_answer_warns() -> None:
     for lease in (aio.NonBlockingLease(client, "/lease", HOUR), aio.MultiNonBlockingLease(client, 2, "/leases", HOUR)):
         with pytest.warns(RuntimeWarning, match=r"await lease\.obtain\(\)"):
             bool(lease)
+
+
+def test_a_record_that_is_none_keeps_nobody_from_an_earlier_lease(clients: Clients) -> None:
+    clients[0].create("/leases/1/lease_holder", makepath=True)
+    assert MultiNonBlockingLease(clients[0], 2, "/leases", HOUR, "a")
+
+
+def test_a_lease_that_is_renewed_for_less_ends_sooner(clients: Clients) -> None:
+    now = START
+    first = NonBlockingLease(clients[0], "/lease", 9 * HOUR, "a", lambda: now)
+    assert NonBlockingLease(clients[0], "/lease", HOUR, "a", lambda: now)
+    now += 2 * HOUR
+    wait_for(lambda: not first, 20, "the first object to learn of it")

@@ -129,7 +129,7 @@ def test_a_member_whose_function_exits_says_why_it_has_failed(clients: Clients, 
     assert "SystemExit: no way" in caplog.text
 
 
-@pytest.mark.parametrize("items", [["a", "b", "a"], [1, "1"]])
+@pytest.mark.parametrize("items", [["a", "b", "a"], [1, "1"], ["logs", "logs/"]])
 def test_an_item_that_is_named_twice_is_refused(clients: Clients, items: list[object]) -> None:
     with pytest.raises(ValueError, match=f"the item '{items[0]}' is in the set twice"):
         SetPartitioner(clients[0], "/shares", items, time_boundary=0)

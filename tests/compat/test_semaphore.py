@@ -140,15 +140,17 @@ def test_nor_does_a_task(clients: Clients, tell: Callable[..., None]) -> None:
     tell(story)
 
 
-def test_who_does_not_wait_gets_a_lease_that_is_free_though_others_ask(clients: Clients) -> None:
-    shared, together = Semaphore(clients[0], "/leases", max_leases=3), threading.Barrier(5)
+@pytest.mark.parametrize("count", [3, 120])
+def test_who_does_not_wait_gets_a_lease_that_is_free_though_others_ask(clients: Clients, count: int) -> None:
+    shared, together = Semaphore(clients[0], "/leases", max_leases=count), threading.Barrier(count + 2)
 
     def ask(_: int) -> bool:
         together.wait(WAIT_S)
         return shared.acquire(blocking=False)
 
-    with ThreadPoolExecutor(5) as threads:
-        assert sorted(threads.map(ask, range(5))) == [False, False, True, True, True]
+    with ThreadPoolExecutor(count + 2) as threads:
+        assert sorted(threads.map(ask, range(count + 2))) == [False] * 2 + [True] * count
+    assert clients[0].get_children("/leases-__lock__") == []
 
 
 def test_who_does_not_wait_is_not_kept_by_one_who_hangs_in_the_line(clients: Clients) -> None:

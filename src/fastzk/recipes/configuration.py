@@ -24,6 +24,7 @@ of sessions do not touch the values.  A reader may be a moment behind, and never
 
 import json
 import re
+import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
@@ -40,6 +41,7 @@ from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import checked_client
 
 _NOTHING: Mapping[str, Any] = {}
+_EMPTY_IS_NOTHING = "the function has returned an empty mapping, which is not taken for all values; values.clear() removes all"
 _ENTRY = re.compile("[0-9]{10}")  # other children are not of the history
 
 
@@ -156,8 +158,9 @@ class Configuration:
     def update(self, /, change: Callable[[dict[str, Any]], object] | Mapping[str, Any] = _NOTHING, **values: Any) -> Settings:
         """Changes some values, given as for dict.update(), and gives what is there then.
 
-        change: may also be a function that changes all values in place, or returns a new mapping of all.  It is called again with
-        newer ones when somebody was faster: it must do nothing else.  What it raises is raised, and nothing is changed.
+        change: may also be a function that changes all values in place, or returns a new mapping of all, which is not empty.  It is
+        called again with newer ones when somebody was faster: it must do nothing else.  What it raises is raised, and nothing is
+        changed.
         Raises as write() does, but for BadVersionError; TypeError for an async function."""
         if not callable(change):
             some = dict(change, **values)
@@ -176,7 +179,10 @@ class Configuration:
             made = change(values)
             # Not one that was there: `lambda values: values.pop("db")` gives what it removes.
             if isinstance(made, Mapping) and not any(made is each for each in (*own, *_mappings_in(values))):
-                values = dict(made)
+                if made:
+                    values = dict(made)
+                elif values:  # `values.pop("gone", {})` looks the same
+                    warnings.warn(f"{self.path}: {_EMPTY_IS_NOTHING}", RuntimeWarning, stacklevel=3)
             data = _encoded(values)
             if data == json.dumps(before.values, sort_keys=True).encode():  # to Python True is 1
                 return before
@@ -205,7 +211,7 @@ class Configuration:
             raise NoNodeError(f"version {version} of {self.path} is not kept any more, or never was") from None
 
         with suppress(ValueError):  # somebody has written something else there
-            return self._update(lambda values: dict(old))
+            return self._update((lambda values: dict(old)) if old else dict.clear)
         return self.write(old, ANY_VERSION)
 
     def watch(self, function: Callable[[Settings], object]) -> DataWatch:

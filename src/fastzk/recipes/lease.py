@@ -26,7 +26,7 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.data import ZnodeStat
 from fastzk.defs import ANY_VERSION
-from fastzk.errors import NoNodeError
+from fastzk.errors import NoAuthError, NoNodeError
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import Identifier, check_type, data_of
@@ -96,9 +96,9 @@ class MultiNonBlockingLease:
         utcnow: Clock = _utcnow,
     ) -> None:
         """As NonBlockingLease, with one after the other of the leases path/0 to path/count-1; first the holder's own."""
-        holder, places = _holder(identifier), [paths.join(path, str(number)) for number in range(count)]
+        places = [paths.join(path, str(number)) for number in range(count)]
         client.sync(path)  # or his own may not be seen
-        places.sort(key=lambda place: _read(client, paths.join(place, _RECORD)).get("holder") != holder)
+        places.sort(key=lambda place: _holder_at(client, place) != _holder(identifier))
         leases = (NonBlockingLease(client, place, duration, identifier, utcnow) for place in places)
         self._lease = next(filter(None, leases), None)
 
@@ -126,6 +126,14 @@ def _record(data: bytes | None) -> dict[str, Any]:
     return found if found["version"] != _VERSION or ("holder" in found and isinstance(found.get("end"), str)) else {}
 
 
+def _holder_at(client: Client, path: str) -> object:
+    """Who has had a lease last, if that can be known."""
+    try:
+        return _record(client.get(paths.join(path, _RECORD))[0]).get("holder")
+    except (NoNodeError, NoAuthError):
+        return None
+
+
 def _read(client: Client, znode: str) -> dict[str, Any]:
     """The record; nothing if there is none.  Raises ValueError."""
     try:
@@ -142,5 +150,7 @@ def _look(watching: "weakref.ref[NonBlockingLease]", data: bytes | None, stat: Z
     lease = watching()
     if lease is None:
         return False
-    lease.obtained = _record(data).get("holder") == lease.holder
+    record = _record(data)
+    lease.obtained = record.get("holder") == lease.holder
+    lease._end = min(lease._end, str(record.get("end")))  # its holder may have renewed it for less
     return lease.obtained

@@ -41,7 +41,7 @@ from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState
 from fastzk.errors import CancelledError, SessionExpiredError
 from fastzk.recipes.lock import Lock
-from fastzk.recipes.waiting import Deadline, check_may_wait
+from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, wait_through
 from fastzk.recipes.znodes import Identifier, data_of, delete_later, delete_surely, with_parents
 
 _log = logging.getLogger("fastzk.recipes")
@@ -86,7 +86,8 @@ class SetPartitioner:
         self.state_change_event = state_change_event or Flag()
         self._client = client
         self._set = list(set) if isinstance(set, Iterator) else set
-        if twice := [name for name, count in Counter(map(str, self._set)).items() if count > 1]:
+        names = Counter(paths.join("/", str(item))[1:] for item in self._set)
+        if twice := [name for name, count in names.items() if count > 1]:
             raise ValueError(f"the item {twice[0]!r} is in the set twice: its second owner would wait for the first for ever")
         self._partition_func = partition_func
         self._identifier = data_of(identifier).decode() or f"{socket.gethostname()}-{os.getpid()}"
@@ -95,7 +96,7 @@ class SetPartitioner:
         self._locks_path = paths.join(path, "locks")
         # Guards what follows.  News for the thread, and for who waits for items: a Condition would not outlive a Ctrl-C.
         self._guard = threading.RLock()
-        self._news, self._state_news = Flag(), Flag()
+        self._news, self._state_news = News(), News()
         # The members may be others than those that this one has counted.
         self._has_changed = False
         self._items: list[Any] = []
@@ -118,7 +119,8 @@ class SetPartitioner:
 
     @property
     def acquired(self) -> bool:
-        """True while this member has its items."""
+        """True while this member has its items.  Raises ForkedError: a forked process would never hear of their loss."""
+        self._client._check_process()
         return self.state is PartitionState.ACQUIRED
 
     @property
@@ -188,15 +190,17 @@ class SetPartitioner:
             self._wanted.cancel()
         self._news.set()
 
-    def _wait_for(self, news: Flag, is_so: Callable[[], bool], timeout: float | None = None) -> bool:
+    def _wait_for(self, news: News, is_so: Callable[[], bool], timeout: float | None = None) -> bool:
         """False when it is not so after so many seconds."""
-        deadline = Deadline(timeout)
+        return wait_through(self._steps_until(news, is_so, Deadline(timeout)))
+
+    def _steps_until(self, news: News, is_so: Callable[[], bool], deadline: Deadline) -> Steps[bool]:
         while True:
             with self._guard:
                 if is_so():
                     return True
                 news.clear()
-            if not news.wait(deadline.left_s):
+            if not (yield news, deadline.left_s):
                 return False
 
     # ---- the thread

@@ -103,6 +103,7 @@ class LockingQueue:
 
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
         when that time is over without a server."""
+        self.client._check_process()  # a fork copies the item that is reserved
         owner = threading.current_thread()
         taker = self.takers.begin(owner)
         try:

@@ -15,13 +15,11 @@ end of his session cannot make one too many."""
 
 import threading
 import time
-from random import Random
 from types import TracebackType
 from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
-from fastzk.client.retry import Backoff
 from fastzk.client.values import path_or_chroot
 from fastzk.defs import ANY_VERSION
 from fastzk.errors import (
@@ -39,7 +37,7 @@ from fastzk.recipes.lock import Lock
 from fastzk.recipes.waiting import ANSWER_S, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, texts_of
 
-_TRY_AGAIN_S, _TRY_AGAIN_S_MAX = 0.004, 0.1
+_LOOK_S = 0.2  # between two looks of who is in the line only while a lease is free
 
 
 class Semaphore:
@@ -198,14 +196,22 @@ class Semaphore:
                 continue  # another one was faster
 
     def _try_line(self, line: Lock) -> Steps[bool]:
-        """Becomes the first in the line, unless all leases are taken.  While one is free, others are there for a moment only."""
-        pauses, ends = Backoff(_TRY_AGAIN_S, _TRY_AGAIN_S_MAX, Random()), time.monotonic() + ANSWER_S
-        while not (yield from line.take(blocking=False)):
-            if time.monotonic() >= ends or len(self.client.get_children(self.path)) >= self.max_leases:
-                return False
-            line.news.clear()
-            yield line.news, pauses.next_s()
-        return True
+        """Becomes the first in the line, unless all leases are taken.  While one is free, each is there for a moment, or hangs."""
+        steps = line.take(blocking=not self.client.is_calling_back)
+        changes, ends = -1, 0.0
+        try:
+            news, _ = next(steps)
+            while (leases := self.client.exists(self.path)) and leases.numChildren < self.max_leases:
+                if leases.cversion != changes:
+                    changes, ends = leases.cversion, time.monotonic() + ANSWER_S
+                elif time.monotonic() >= ends:
+                    break
+                news, _ = steps.send((yield news, _LOOK_S))
+            return False
+        except StopIteration as done:
+            return bool(done.value)
+        finally:
+            steps.close()
 
     def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
         """As the first in the line.  False when none is free and nobody is to wait."""
