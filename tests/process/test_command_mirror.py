@@ -155,7 +155,19 @@ def test_a_tree_is_not_copied_into_itself(nodes: tuple[Ensemble, Ensemble], clie
     for to in ((), ("--to", nodes[0].native_hosts), ("--to", f"zk://{nodes[0].zk_hosts}")):
         told = fastzk(tmp_path, "-s", f"{host}:{port}", "mirror", *to, "--delete", "/app/db", "/app", code=2).stderr
         assert "one is within the other" in told
+    here = nodes[0].native_hosts
+    for words in (
+        (f"{here}/app/", "/db", "/app", here),
+        (here, "/app/db", "/", f"zk://{nodes[0].zk_hosts}/app"),
+        (here, "/app", "/", f"{here}/app/not-yet"),
+    ):
+        servers, source, target, to = words
+        told = fastzk(tmp_path, "-s", servers, "mirror", "--once", "--delete", source, target, "--to", to, code=2).stderr
+        assert "one is within the other" in told
     assert clients[0].get_children("/app") == ["db"]
+    clients[0].create("/beside")
+    fastzk(tmp_path, "-s", f"{here}/app", "mirror", "--once", "/", "/", "--to", f"{here}/beside")
+    assert clients[0].get_children("/beside") == ["db"]
 
 
 @pytest.mark.parametrize("scheme", ["", "zk://"])

@@ -14,7 +14,7 @@ import queue
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, nullcontext, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 from itertools import chain
 
 import click
@@ -225,8 +225,9 @@ def mirror(connection: Connection, source: str, target: str, to: str | None, onc
     other = None if to is None else connection.elsewhere(place_of(to, connection))
     with nullcontext() if other is None else closing(other):
         there = connection.client if other is None else _client_at(other)
-        if _are_within(source, target) and (other is None or _are_one(connection.client, there)):
-            raise click.UsageError(f"of {source} and {target} one is within the other")
+        whole = placed(connection.client.chroot, source), placed(there.chroot, target)
+        if _are_within(*whole) and (other is None or _are_one(connection, other)):
+            raise click.UsageError(f"of {whole[0]} and {whole[1]} one is within the other")
         work = Mirror(connection.client, source, there, target, is_deleting)
         if once:
             _tell(connection, work.level())
@@ -288,12 +289,23 @@ def _are_within(one: str, other: str) -> bool:
     return first.startswith(second) or second.startswith(first)
 
 
-def _are_one(source: Client, target: Client) -> bool:
-    """True when two clients see the same servers: a znode that was made at the same zxid and time."""
-    if not source.session_id:
+def _are_one(one: Connection, other: Connection) -> bool:
+    """True when both are to the same servers: they see a znode that was made at the same zxid and time."""
+    if one.is_stored:
         return False  # what is stored in a file (stored.py) is no server's, though it was
-    for name in source.get_children("/"):
-        here, there = source.exists(f"/{name}"), target.exists(f"/{name}")
-        if here is not None and here.ctime:
-            return there is not None and (here.czxid, here.ctime) == (there.czxid, there.ctime)
+    with ExitStack() as stack:
+        source, target = (_without_chroot(each, stack).client for each in (one, other))
+        target.sync("/")
+        for name in source.get_children("/"):
+            here, there = source.exists(f"/{name}"), target.exists(f"/{name}")
+            if here is not None and here.ctime:
+                return there is not None and (here.czxid, here.ctime) == (there.czxid, there.ctime)
     return False
+
+
+def _without_chroot(connection: Connection, stack: ExitStack) -> Connection:
+    place = connection.place
+    if not place.hosts()[1]:
+        return connection
+    scheme, between, rest = place.servers.rpartition("://")
+    return stack.enter_context(closing(connection.elsewhere(place._replace(servers=scheme + between + rest.partition("/")[0]))))
