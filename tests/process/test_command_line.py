@@ -170,6 +170,12 @@ def test_data_is_bytes_and_what_cannot_be_written_is_told_in_a_line(node: Ensemb
         assert (done.returncode, done.stderr) == (1, b"fastzk: No space left on device\n")
 
 
+def test_a_command_gets_the_descriptors_of_its_caller_and_no_others(client: Client) -> None:
+    line = '"$0" -s "$1" lock /l -- sh -c "cat <&7; ls /proc/\\$\\$/fd; true" 7<<END\ngiven\nEND'
+    done = subprocess.run(["sh", "-c", line, PROGRAM, client_hosts(client)], capture_output=True, text=True, timeout=WAIT_S)
+    assert done.stdout.split() == ["given", "0", "1", "2", "7"], done.stderr
+
+
 def test_a_command_runs_under_a_lock(client: Client, run: Run, tmp_path: Path) -> None:
     assert run("lock", "/l", "--", "sh", "-c", "echo $FASTZK_TOKEN; exit 3", code=3).stdout.strip().isdigit()
     holding = subprocess.Popen([PROGRAM, "-s", client_hosts(client), "lock", "/l", "--", "sleep", "60"], start_new_session=True)

@@ -7,7 +7,8 @@ Without a connection nobody tells when the session ends, so the clock does, coun
                                           SIGTERM               SIGKILL
 
 Rule: a command that lost its right never ends well: its exit code is not 0.
-Rule: it does not outlive this process, however that ends; nor does anything that it has started (process_guard.py)."""
+Rule: it does not outlive this process, however that ends; nor, unless it ends by itself, does what it has started
+(process_guard.py)."""
 
 import os
 import queue
@@ -83,6 +84,7 @@ def _start(command: Sequence[str], variables: dict[str, str], is_fed: bool) -> "
             [sys.executable, "-P", "-m", process_guard.__name__, *command],
             env=os.environ | variables,
             stdin=subprocess.PIPE if is_fed else None,
+            close_fds=False,  # what a shell has opened for it, as with <(...); none of ours is inherited
             preexec_fn=partial(die_with_parent, os.getpid()),
         )
     finally:
