@@ -266,6 +266,10 @@ class Leader:
         self._is_transfer_due = True
         return True
 
+    def unanswering(self, ticks: int) -> set[int]:
+        """The nodes that have not answered for more than so many ticks."""
+        return {other for other, progress in self.progress.items() if self._tick - progress.heard_tick > ticks}
+
     def _successors(self, ticks: int) -> list[int]:
         """The sound voters that were heard of within so many ticks, the most advanced first."""
         able = {

@@ -179,6 +179,10 @@ class Peer(Elector):
         """Of each other node the highest index that is known to be on its disk; empty unless this peer leads."""
         return {other: progress.match_index for other, progress in self._progress().items()}
 
+    def unanswering(self, ticks: int) -> set[int]:
+        """The nodes that have not answered for more than so many ticks; none unless this peer leads."""
+        return set() if self._leader is None else self._leader.unanswering(ticks)
+
     def counted(self) -> dict[int, int]:
         """The same of those that are sound: of each, what it said while it was; this counts for a commit."""
         return {other: progress.counted_index for other, progress in self._progress().items() if progress.is_sound}

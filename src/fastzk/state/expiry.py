@@ -76,7 +76,7 @@ class ExpiryTable:
                 self._buckets.setdefault(bucket, {})[session_id] = None
 
     def lose(self, now_ms: int) -> None:
-        """News of who was heard until now may have been lost."""
+        """News of who was heard until then, which may lie ahead, may have been lost."""
         self._lost_ms = max(self._lost_ms, now_ms)
 
     def due(self, now_ms: int) -> list[tuple[int, int]]:

@@ -480,9 +480,8 @@ class Simulation:
             if now_us - self.nemesis.disturbed_us > timeout_us + 2 * limits.SESSION_STEP_MS_MAX * 1000 + 2_000_000:
                 silent_us = now_us - max((at for at in client.alive_us if at < now_us - REPORT_US), default=0)
                 what = f"session {session_id:#x} of {timeout_us} us expires {silent_us} us after its client was last heard"
-                # A node that the leader does not hear may serve for half as long: the other half is left to find another one.
-                is_parted = bool(self.twins) or now_us < self.parted_us + timeout_us
-                least_us = timeout_us // 2 - REPORT_US if is_parted else timeout_us
+                # A twin that the leader knows nothing of may serve for half as long: the other half is left to find another node.
+                least_us = timeout_us // 2 - REPORT_US if self.twins else timeout_us
                 ensure(silent_us * RATE_US >= least_us * 1000, "C10", what)
                 self.count("expiry checked")
         self.judge.expired.clear()

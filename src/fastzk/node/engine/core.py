@@ -92,7 +92,7 @@ class NodeCore:
         self._commit_notices = CommitNotices(world.nodes)
         # Which of the consensus's cuts of the log the log thread knows of; goes back with each report.
         self._generation = 0
-        self.session_clock = SessionClock(config.tick_time_ms, now_ms)
+        self.session_clock = SessionClock(config.tick_time_ms, now_ms, config.leaderless_ms_max)
         self._ticks, self._ticks_due = 0, 1  # so many does the next one count for
         self._silence = Silence()
         self._floor_index = self._told_index = 0  # floor: what the vote file says is committed and on our disk
@@ -224,8 +224,8 @@ class NodeCore:
     def _tick(self) -> None:
         self._upkeep.raise_if_fetched()
         is_one_silent = self._silence.look(self._led(), self._ticks)
-        if is_one_silent:
-            self.session_clock.lose(limits.SILENT_TICKS * limits.TICK_MS)
+        if self.is_leader:
+            self.session_clock.miss(self.peer.unanswering(limits.SILENT_TICKS))
         if self.rejoining.is_new:
             self._agreed_settings.introduce(self._wall_ms)
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
@@ -334,7 +334,7 @@ class NodeCore:
         if node_id == self.peer.leader_id:
             self.worker_updates.lose()
         elif self.is_leader:
-            self.session_clock.lose(0)
+            self.session_clock.lose()
         self.peer.peer_lost(node_id)
 
     def node_found(self, node_id: int) -> None:

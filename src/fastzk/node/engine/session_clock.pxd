@@ -6,6 +6,8 @@ cdef long long SESSION_STEP_MS_MAX
 cdef class SessionClock:
     cdef readonly object table
     cdef dict _over
+    cdef set _missed
+    cdef long long _unheard_ms
     cdef long long _epoch
     cdef long long _now_ms
     cdef readonly long long session_ms

@@ -1,6 +1,8 @@
 """The sessions' time, which only the leader keeps: who was heard of, and whose time is over.
 
 Rule: it begins anew with each epoch this node leads, when the entry that opens it is applied (state/expiry.py says why).
+Rule: a node that stops answering may go on serving for a while, and its clients take each answer for a sign that their sessions
+live.  So all sessions count as heard of until that while is over.
 Rule: no more ephemerals go in a tick than one entry deletes, so that others' writes go between.
 Rule: session time is monotonic, but a stretch in which this process did not run counts as SESSION_STEP_MS_MAX at most: a leader
 that was stopped did not hear its clients."""
@@ -22,7 +24,8 @@ logger = logging.getLogger("fastzk.engine")
 class SessionClock:
     """The expiry table of an engine, and the clock that it goes by."""
 
-    def __init__(self, tick_time_ms: int, now_ms: int) -> None:
+    def __init__(self, tick_time_ms: int, now_ms: int, leaderless_ms: int = limits.LEADERLESS_MS_MIN) -> None:
+        """leaderless_ms: for how long a node serves without a leader, and TOUCH_GRACE_MS more."""
         self.table = ExpiryTable(tick_time_ms // 4, limits.TOUCH_GRACE_MS)
         # Those whose end, or the next step of it, is to be proposed, with their attachments; in the order in which that was due.
         self._over: dict[int, int] = {}
@@ -30,6 +33,9 @@ class SessionClock:
         self._epoch = -1
         self._now_ms = now_ms
         self.session_ms = 0
+        # The nodes that do not answer; and for how long one may serve once that is seen.  A former leader may lead on at first.
+        self._missed: set[int] = set()
+        self._unheard_ms = leaderless_ms + (limits.ELECTION_TICKS - limits.SILENT_TICKS) * limits.TICK_MS
 
     def advance(self, now_ms: int) -> None:
         """The clock shows now_ms."""
@@ -57,6 +63,7 @@ class SessionClock:
                     self._over[session_id] = attach_zxid
         elif batch_epoch == epoch:
             self._over.clear()
+            self._missed.clear()
             self.table.begin(machine.sessions(), self.session_ms)
             self._epoch = epoch
 
@@ -65,11 +72,17 @@ class SessionClock:
         if session_ids:
             self.table.touch(array("Q", session_ids), self.session_ms)
         else:
-            self.lose(0)
+            self.lose()
 
-    def lose(self, ago_ms: int) -> None:
-        """What a process or a node has heard of, until so long ago, may never have been told."""
-        self.table.lose(self.session_ms - ago_ms)
+    def lose(self) -> None:
+        """What a process or a node has heard of until now may never have been told."""
+        self.table.lose(self.session_ms)
+
+    def miss(self, node_ids: set[int]) -> None:
+        """These nodes have not answered for SILENT_TICKS."""
+        if not node_ids <= self._missed:
+            self.table.lose(self.session_ms + self._unheard_ms)
+        self._missed = node_ids
 
     def due(self, machine: Machine) -> list[tuple[int, int]]:
         """(session_id, attach_zxid) of those to end now, because their time is over or their end has begun."""
