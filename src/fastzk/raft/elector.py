@@ -142,7 +142,8 @@ class Elector:
         self._answer(vote, self.epoch, is_granted)
 
     def _on_pre_vote(self, vote: Vote, is_leader_alive: bool) -> None:
-        if vote.last_epoch >= self.epoch and vote.last_epoch > self._log.last_epoch and not self._is_stranger(vote.sender):
+        is_news = vote.last_epoch >= self.epoch and vote.last_epoch > self._log.last_epoch
+        if is_news and self.is_sound and not self._is_stranger(vote.sender):
             # Somebody has won that epoch, perhaps by a vote of this node that an older copy of its directory has forgotten.
             if vote.last_epoch > self.epoch:
                 self._follow(vote.last_epoch, None)
