@@ -22,7 +22,7 @@ from types import FrameType
 import click
 
 from fastzk.cli import authority
-from fastzk.cli.trees import _parsed
+from fastzk.cli.trees import _parsed, _valid_acl_of
 from fastzk.config import Address, ConfigError, TlsConfig
 from fastzk.node.main import _configuration, _parser
 from fastzk.node.process.zoo_cfg import read_zoo_cfg
@@ -133,7 +133,7 @@ class Readers:
 
     def import_(self, data: bytes) -> None:
         with suppress(ConfigError, click.ClickException):
-            _parsed(text_of(BytesIO(data), "an export"), "an export")
+            _parsed(text_of(BytesIO(data), "an export"), "an export", _valid_acl_of)
 
     def certificates(self, data: bytes) -> None:
         """As the node's certificate, its key, its authorities; and as `fastzk cert` reads them."""

@@ -196,7 +196,7 @@ def _is_open_file(file: IO[str]) -> bool:
     return stat.S_ISREG(mode) and bool(mode & stat.S_IROTH)
 
 
-def _parsed(text: str, name: str, read_acl: _ReadAcl = _valid_acl_of) -> dict[str, Copied]:
+def _parsed(text: str, name: str, read_acl: _ReadAcl = _acl_of) -> dict[str, Copied]:
     """What an export says, by path.  Raises click.ClickException, naming the line that is wrong."""
     found: dict[str, Copied] = {}
     is_array = text.lstrip().startswith("[")
