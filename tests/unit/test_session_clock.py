@@ -5,6 +5,8 @@ Method: one state machine that is led by hand; a tick is a call, the clock a num
 import struct
 import time
 
+import pytest
+
 from fastzk import limits
 from fastzk._core.apply.blocks import make_entry, seal
 from fastzk._core.apply.machine import Machine
@@ -117,7 +119,8 @@ def test_a_session_that_ends_costs_no_more_where_many_do() -> None:
     assert min(seconds_for_each(100_000) for _ in range(2)) < 6 * seconds_for_each(2000)
 
 
-def test_sessions_live_for_as_long_as_a_node_that_does_not_answer_may_serve() -> None:
+@pytest.mark.parametrize("was_deaf", [False, True])
+def test_sessions_live_for_as_long_as_a_node_that_does_not_answer_may_serve(was_deaf: bool) -> None:
     """Once: one that stays away keeps nobody alive."""
     leader = Leader()
     leader.begin(7, 0)
@@ -125,6 +128,6 @@ def test_sessions_live_for_as_long_as_a_node_that_does_not_answer_may_serve() ->
     while not leader.clock.due(leader.machine):
         leader.now_ms += 50
         leader.clock.advance(leader.now_ms)
-        leader.clock.miss({2} if leader.now_ms >= missed_ms else set())
+        leader.clock.miss({2} if was_deaf or leader.now_ms >= missed_ms else set(), was_deaf and leader.now_ms == missed_ms)
     answered_ms = missed_ms + limits.LEADERLESS_MS_MIN + limits.TOUCH_GRACE_MS
     assert answered_ms + TIMEOUT_MS < leader.now_ms < answered_ms + TIMEOUT_MS + 1000

@@ -225,7 +225,7 @@ class NodeCore:
         self._upkeep.raise_if_fetched()
         is_one_silent = self._silence.look(self._led(), self._ticks)
         if self.is_leader:
-            self.session_clock.miss(self.peer.unanswering(limits.SILENT_TICKS))
+            self.session_clock.miss(self.peer.unanswering(limits.SILENT_TICKS), is_one_silent)
         if self.rejoining.is_new:
             self._agreed_settings.introduce(self._wall_ms)
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:

@@ -78,9 +78,10 @@ class SessionClock:
         """What a process or a node has heard of until now may never have been told."""
         self.table.lose(self.session_ms)
 
-    def miss(self, node_ids: set[int]) -> None:
-        """These nodes have not answered for SILENT_TICKS."""
-        if not node_ids <= self._missed:
+    def miss(self, node_ids: set[int], is_one_silent: bool = False) -> None:
+        """These nodes have not answered for SILENT_TICKS.  is_one_silent: one has just ceased to say anything at all, and counts
+        its time from that, though it may have been deaf before."""
+        if is_one_silent or not node_ids <= self._missed:
             self.table.lose(self.session_ms + self._unheard_ms)
         self._missed = node_ids
 
