@@ -325,6 +325,8 @@ def test_an_import_opens_nothing_that_is_closed(hosts: str, client: Client, do: 
         ("ip:127.0.0.1:cdrwa", "world:anyone:r", "ip:127.0.0.1:cdrwa"),
         ("ip:127.0.0.1:cdrwa", "world:anyone:r,sasl:bob:a", "ip:127.0.0.1:cdrwa"),
         ("ip:127.0.0.1:cdrwa", "ip:127.0.0.1:r,sasl:bob:a", "ip:127.0.0.1:r,sasl:bob:a"),
+        ("ip:127.0.0.1:cdrwa,sasl:bob:r", "ip:127.0.0.1:cdrwa,world:anyone:cdwa", "ip:127.0.0.1:cdrwa"),
+        ("ip:127.0.0.1:cdrwa,world:anyone:r", "world:anyone:rw", "ip:127.0.0.1:cdrwa,world:anyone:r"),
         ("world:anyone:cdrwa", "world:anyone:r", "world:anyone:r"),
     ],
 )

@@ -16,7 +16,9 @@ import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import reduce
 from itertools import islice
+from operator import or_
 from typing import Any, NamedTuple
 
 import click
@@ -234,8 +236,20 @@ def _seen(data: AsyncResult[tuple[bytes, ZnodeStat]]) -> bytes | None:
 
 
 def _beside_data(copied: list[ACL], now: list[ACL]) -> list[ACL]:
-    """The ACL of a znode that gets a copy's data: the copy's if that takes a right from somebody, and does not show it to all."""
-    return now if _allows_all(copied, now) or (is_open(copied) and not is_open(now)) else copied
+    """The ACL of a znode that gets a copy's data: the copy's if that takes a right from somebody, without new ones for all.
+
+    Data that all may read needs none of that."""
+    gained = _of_anyone(copied) & ~_of_anyone(now)
+    if _allows_all(copied, now) or (gained and is_open(copied)):
+        return now
+    if not gained:
+        return copied
+    named = [entry._replace(perms=entry.perms & ~gained) if entry.id == ANYONE else entry for entry in copied]
+    return [entry for entry in named if entry.perms] or now
+
+
+def _of_anyone(acl: Sequence[ACL]) -> int:
+    return reduce(or_, [entry.perms for entry in acl if entry.id == ANYONE], 0)
 
 
 def is_open(acl: Sequence[ACL]) -> bool:
