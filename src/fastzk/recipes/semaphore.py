@@ -200,13 +200,14 @@ class Semaphore:
         steps = line.take(blocking=not self.client.is_calling_back)
         changes, ends = -1, 0.0
         try:
-            news, _ = next(steps)
+            news, pause_s = next(steps)
             while (leases := self.client.exists(self.path)) and leases.numChildren < self.max_leases:
                 if leases.cversion != changes:
                     changes, ends = leases.cversion, time.monotonic() + ANSWER_S
                 elif time.monotonic() >= ends:
                     break
-                news, _ = steps.send((yield news, _LOOK_S))
+                if (has_come := (yield news, _LOOK_S)) or pause_s is not None:
+                    news, pause_s = steps.send(has_come)
             return False
         except StopIteration as done:
             return bool(done.value)
