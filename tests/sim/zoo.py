@@ -81,12 +81,13 @@ def hunt(animal: Animal, seeds: range, *, is_planted: bool = True) -> int:
     from support.world.world import Simulation, SimulationFailed
 
     logging.disable(logging.CRITICAL)
+    settings = {"adds": animal.adds} | ({"reads": animal.reads} if animal.reads else {})
     for seed in seeds:
         # Said before: a node's assert in compiled code ends this process, and has found it then.
         print(f"seed {seed}", flush=True)
         try:
             with ended_after():
-                Simulation(seed, events=animal.events, change=changed(seed, animal.hardship, {"adds": animal.adds})).run()
+                Simulation(seed, events=animal.events, change=changed(seed, animal.hardship, settings)).run()
         except SimulationFailed as failed:
             print(str(failed).splitlines()[0], flush=True)
             return 0

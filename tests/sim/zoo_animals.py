@@ -19,6 +19,7 @@ class Animal:
     hardship: str = ""  # what lasts in the worlds where it is hunted; any world if it is empty
     events: int = EVENTS  # of each world
     adds: float = 0.0  # the share of writes that count, there
+    reads: float = 0.0  # the share of requests that read, there; 0: as it is drawn
 
     @property
     def is_compiled(self) -> bool:
@@ -362,6 +363,8 @@ ANIMALS = (
         "        self.is_unheard = silent_ms > 0\n",
         "        return\n",
         "mute",
+        events=12_000,
+        reads=1.0,  # who writes gets no answer there, and has found another node in time
     ),
     Animal(
         49,
