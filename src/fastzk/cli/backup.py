@@ -80,7 +80,9 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
 
 
 def _spare_newer(file: Path, state: "StoredState") -> None:
-    """Raises click.ClickException if the file is a whole backup of the same ensemble, with writes that this state lacks."""
+    """Raises click.ClickException if the file is a whole backup of the same ensemble, with writes that this state lacks.
+
+    Raises OSError for one that cannot be read: it may be that."""
     from fastzk.storage.disk import RealFile
     from fastzk.storage.snapshot_file import SnapshotDamaged, read_chunks, read_header
 
@@ -90,7 +92,7 @@ def _spare_newer(file: Path, state: "StoredState") -> None:
             if meta.history != state.history or meta.end.last_zxid <= state.end.last_zxid:
                 return
             deque(read_chunks(there, header), maxlen=0)
-    except (OSError, SnapshotDamaged):
+    except (FileNotFoundError, SnapshotDamaged):
         return  # nothing is there that could be restored
     tell_faults(state)
     newer = f"it is as of zxid {meta.end.last_zxid:#x}, and this directory only of {state.end.last_zxid:#x}"
