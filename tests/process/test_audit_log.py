@@ -93,6 +93,20 @@ def test_changes_are_written_as_zookeeper_does(disk: Path, tmp_path: Path) -> No
     assert lines_of(path) == [("INFO", f"user={me} operation=serverStop result=invoked")]
 
 
+@pytest.mark.parametrize("algorithm", ["SHA1", "SHA-256"])
+def test_a_password_that_is_given_without_a_user_is_not_in_it(disk: Path, tmp_path: Path, algorithm: str) -> None:
+    path = tmp_path / "audit.log"
+    with Ensemble(1, disk, ["--audit-log", str(path), "--digest-alg", algorithm]) as ensemble:
+        client = KazooClient(ensemble.node(1).zk_host, auth_data=[("digest", "hunter2")])
+        client.start(SERVE_S_MAX)
+        client.create("/a")
+        client.stop()
+        client.close()
+        wait_for(lambda: "znode=/a" in path.read_text(), SERVE_S_MAX, "the line")
+    assert "user=127.0.0.1,digest\t" in path.read_text()
+    assert "hunter2" not in path.read_text()
+
+
 def test_who_leaves_before_the_answer_is_in_it_too(disk: Path, tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
     with Ensemble(1, disk, ["--workers", "1", "--audit-log", str(path)]) as ensemble:

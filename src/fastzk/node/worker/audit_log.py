@@ -11,11 +11,12 @@ line has the time at which the worker heard of it: the order of all is that of t
 
 from __future__ import annotations
 
+import base64
 import logging
 import os
 import struct
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
@@ -23,6 +24,7 @@ from typing import Any
 from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
+from fastzk.node.security.hashes import hasher
 from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig, rules_to_finalize
 from fastzk.storage.permissions import user_name
 from fastzk.wire import jute
@@ -123,9 +125,10 @@ class _Session:
 class Auditor:
     """Makes lines of what passes.  `tells_ends`: also of what the end of any session deletes, as one worker of a node does."""
 
-    def __init__(self, *, tells_ends: bool) -> None:
+    def __init__(self, *, tells_ends: bool, digest_algorithm: str = "SHA1") -> None:
         self._sessions: dict[int, _Session] = {}
         self._tells_ends = tells_ends
+        self._hash_of = hasher(digest_algorithm)
         self._has_served = False  # what a node applies before is past, and may have been told before its restart
         self._account = user_name(os.geteuid())
 
@@ -196,7 +199,7 @@ class Auditor:
             return
         who = session.who.get(attach_zxid, ())
         ip = next((each.id for each in who if each.scheme == "ip"), "")
-        users = ",".join(dict.fromkeys(map(_user, who)))
+        users = ",".join(dict.fromkeys([_user(each, self._hash_of) for each in who]))
         for is_good, told in _told(op, request, err, body):
             yield is_good, _line(f"{session_id:#x}", users, ip, result="success" if is_good else "failure", **told)
 
@@ -250,8 +253,12 @@ def _entry(acl: ACL) -> str:
     return f"{acl.id.scheme}:{acl.id.id}:{perms}"
 
 
-def _user(who: Id) -> str:
-    return who.id.partition(":")[0] if who.scheme == "digest" else who.id or who.scheme
+def _user(who: Id, hash_of: Callable[[bytes], bytes]) -> str:
+    """A login without a colon is all name and all password: it goes by its scheme."""
+    if who.scheme != "digest":
+        return who.id or who.scheme
+    name, _, digest = who.id.partition(":")
+    return who.scheme if base64.b64encode(hash_of(name.encode(errors="replace"))).decode() == digest else name
 
 
 def _line(

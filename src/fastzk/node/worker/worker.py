@@ -295,7 +295,8 @@ class Worker:
     def _open_audit_log(self) -> None:
         from fastzk.node.worker.audit_log import AuditFile, Auditor  # nobody else should wait for it
 
-        file, auditor = AuditFile(self._config.audit_log), Auditor(tells_ends=self._config.stats_slot == 0)
+        file = AuditFile(self._config.audit_log)
+        auditor = Auditor(tells_ends=self._config.stats_slot == 0, digest_algorithm=self._config.digest_algorithm)
         self._link.begin_overhearing()
         self._audit = lambda: file.try_write(list(auditor.lines(self._link.take_overheard())))
 
