@@ -101,6 +101,13 @@ def test_a_node_that_must_read_an_emptied_segment_ends_and_gets_all_back() -> No
     assert world.counts["ends: LogDamaged"]
 
 
+@pytest.mark.parametrize("seed", [1, 4])
+def test_sessions_of_idle_clients_live_on_while_their_node_s_links_keep_breaking(seed: int) -> None:
+    world = Simulation(seed, events=20_000, change=only("flapping", seed))
+    world.run()
+    assert world.counts["flapping"]
+
+
 def test_the_history_is_damaged_beside_a_log_that_begins_anew() -> None:
     Simulation(42128745, events=20_000).run()
 

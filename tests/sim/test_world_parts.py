@@ -200,7 +200,7 @@ def test_a_start_tells_its_workers_nothing_of_the_log_it_applies(led: tuple[Simu
 
 
 def test_additions_are_as_the_model_has_them_whatever_befalls_the_nodes() -> None:
-    worlds = [Simulation(seed, events=10_000, change=lambda draw: setattr(draw, "adds", 0.6)) for seed in (2, 14, 35)]
+    worlds = [Simulation(seed, events=10_000, change=lambda draw: setattr(draw, "adds", 0.6)) for seed in (2, 14, 35, 36)]
     for world in worlds:
         world.run()
     assert sum(world.judge.counts.get("additions", 0) for world in worlds) > 100

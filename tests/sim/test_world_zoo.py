@@ -9,7 +9,7 @@ from zoo_animals import ANIMALS, Animal
 from zoo_build import NAME, planted
 
 FAST = ("acks what is not synced", "takes handed over for synced", "does not sync its vote", "begins with an empty tree",
-        "counts itself before its disk has it")  # fmt: skip
+        "counts itself before its disk has it", "tells once who was heard")  # fmt: skip
 SEEDS = range(12)
 
 

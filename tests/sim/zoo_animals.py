@@ -238,9 +238,9 @@ ANIMALS = (
         30,
         "keeps for itself whom it heard",
         "a follower does not tell the leader which sessions are alive",
-        "fastzk/node/engine/core.py",
-        "            self._nodes.send(self.peer.leader_id, Touch(session_ids))",
-        "            pass",
+        "fastzk/node/engine/touches.py",
+        " and self._nodes.send(leader_id, Touch(session_ids))",
+        "",
     ),
     Animal(
         31,
@@ -509,5 +509,14 @@ ANIMALS = (
         "    o.number += before\n",
         "    o.number += max(before, 0) if fz_zoo() == 64 else before\n",
         adds=0.6,
+    ),
+    Animal(
+        65,
+        "tells once who was heard",
+        "a link that keeps breaking loses each report of a client that only pings",
+        "fastzk/node/engine/touches.py",
+        "        if session_ids:\n",
+        "        if False:\n",
+        hardship="flapping",
     ),
 )

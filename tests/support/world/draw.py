@@ -67,6 +67,7 @@ FAULTS: tuple[tuple[str, object], ...] = (
     ("written_over", 0.0),
     ("cleaned_up", 0.0),
     ("long_snapshots", 0.0),
+    ("flapping", 0.0),
 )
 
 # What a world may draw of things that last; and what it is only given when it is asked for, so that older seeds keep their worlds.
@@ -84,6 +85,7 @@ ASKED = (
     "hurried",
     "cleaned_up",
     "long_snapshots",
+    "flapping",
 )
 HARDSHIPS = (*DRAWN, *ASKED)
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
@@ -163,6 +165,7 @@ class Draw:
     moved: float = 0.0
     written_over: float = 0.0
     cleaned_up: float = 0.0
+    flapping: float = 0.0
     long_snapshots: float = 0.0  # seconds that each takes, as a large tree's does
     big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
@@ -323,6 +326,9 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.big_share = 0.14  # such data ends in zeros, as a sector does that was not written
     if drawn.cleaned_up:
         drawn.cleaned_up, drawn.crash, drawn.partition = 1.0, 0.2, 0.1
+    if drawn.flapping:
+        # Clients that only ping, and seldom: each report of them may be lost.
+        drawn.clients, drawn.readers, drawn.client_window = 8, 0, 0
     if drawn.long_snapshots:
         # Voters hear of each other's, and take turns: who lags or has lost its disk meets snapshots of other indexes than its own.
         drawn.long_snapshots, drawn.segment_bytes_max = random.uniform(0.5, 2.0), 3_000

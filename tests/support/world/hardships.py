@@ -4,6 +4,7 @@ ones hide.
     slow disk       syncs take up to seconds, on one node, the leader, or all; none fails
     deaf            a node is heard and hears nobody: a port that is shut, an address that is wrong
     mute            a node hears the others and is not heard: its own calls fail
+    flapping        a follower's links fall silent, are closed, and work for a moment, again and again
     heard late      a follower's words take long to its leader, and other followers' disks are slow: it knows of commits first
     moved           a follower's words are held up while its clients go to other nodes: their writes come after they have left
     outlived        a leader is cut off and stands still until there is another one; it goes on, and hears of that only later
@@ -46,6 +47,7 @@ SLOW_US = (300_000, 1_000_000, 2_500_000)
 NOTICED_US = 10 * SECOND_US  # until then a node knows that its directory is old
 OUTLIVED_US = (1_100_000, 1_900_000)  # another one is elected, and the node does not yet doubt what it knows
 LISTENED_TO_US = (14 * SECOND_US, 17 * SECOND_US)  # a new directory, after the one before (transport/inbound.py)
+FLAPS, FLAP_SILENT_US, FLAP_OPEN_US = 20, 1_700_000, 250_000  # the node goes on serving
 LATE_US, LATE_STEP_US = 200_000, 20_000
 MOVED_US = (600_000, 1_500_000)  # in a third of it clients write; the rest is for finding another node
 RESENDS = 10  # and the time in which they are asked for
@@ -71,6 +73,7 @@ class Hardships:
             ("slow disk", draw.slow_disk, self._slow),
             ("deaf", draw.deaf, partial(self._deafen, is_deaf=True)),
             ("mute", draw.mute, partial(self._deafen, is_deaf=False)),
+            ("flapping", draw.flapping, self._flap),
             ("outlived", draw.outlived, self._outlive),
             ("stall", draw.stall, self._stall),
             ("failed sync", draw.failed_sync, self._fail_sync),
@@ -231,6 +234,19 @@ class Hardships:
             if other != host.node_id:
                 world.block(*((other, host.node_id) if is_deaf else (host.node_id, other)), time_us)
         self._put_off_notices(time_us)
+
+    def _flap(self) -> None:
+        world, host = self._world, self._nemesis.any()
+        if host is world.leader() or world.heap.now_us < world.parted_us:
+            return
+        self._nemesis.say("flapping", f"the links of {host.node_id} break {FLAPS} times")
+        others = [other for other in world.hosts if other != host.node_id]
+        world.parted_us = world.heap.now_us + FLAPS * (FLAP_SILENT_US + FLAP_OPEN_US)
+        for at_us in range(0, FLAPS * (FLAP_SILENT_US + FLAP_OPEN_US), FLAP_SILENT_US + FLAP_OPEN_US):
+            self._after(at_us, self._part_two_ways, host.node_id, others, FLAP_SILENT_US)
+            for other in others:
+                self._after(at_us + FLAP_SILENT_US, host.link_closed, other)
+                self._after(at_us + FLAP_SILENT_US, world.hosts[other].link_closed, host.node_id)
 
     def _put_off_notices(self, time_us: int) -> None:
         """Links are cut for so long: that a directory is old may be known to nobody who is heard, or told to its node in vain."""

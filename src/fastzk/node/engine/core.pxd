@@ -59,6 +59,7 @@ cdef class NodeCore:
     cdef bint _is_log_left
     cdef long long _told_index
     cdef readonly SessionClock session_clock
+    cdef object _touches
     cdef long long _ticks
     cdef long long _ticks_due
     cdef Silence _silence

@@ -46,6 +46,7 @@ from fastzk.node.engine.silence import Silence
 from fastzk.node.engine.slow_disk import SlowDisk
 from fastzk.node.engine.snapshots import Snapshots
 from fastzk.node.engine.startup import agreed_settings_of, loaded, members_file, peer_of, recovered, rejoining_of, writer_of
+from fastzk.node.engine.touches import Touches
 from fastzk.node.engine.upkeep import Upkeep
 from fastzk.node.engine.worker_links import READ, TOUCH, WRITES
 from fastzk.node.engine.worker_updates import WorkerUpdates
@@ -93,6 +94,7 @@ class NodeCore:
         # Which of the consensus's cuts of the log the log thread knows of; goes back with each report.
         self._generation = 0
         self.session_clock = SessionClock(config.tick_time_ms, now_ms, config.leaderless_ms_max)
+        self._touches = Touches(self.peer, world.nodes, self.session_clock, config.leaderless_ms_max)
         self._ticks, self._ticks_due = 0, 1  # so many does the next one count for
         self._silence = Silence()
         self._floor_index = self._told_index = 0  # floor: what the vote file says is committed and on our disk
@@ -231,6 +233,7 @@ class NodeCore:
         if is_one_silent or self.rejoining.is_new or self._ticks % limits.PRESENT_TICKS == 0:
             self._presence.tell_all()
         self.worker_updates.tick()
+        self._touches.tick(self._now_ms)
         if self.rejoining.tick(self.peer, is_saving=bool(self._vouching)) and self.peer.leader_id:
             self._nodes.send(self.peer.leader_id, Rejoin(self.rejoining.soundness.nonce))
         self._upkeep.tick(self._now_ms)
@@ -305,8 +308,9 @@ class NodeCore:
             case Committed():
                 self._read_index.on_answer(message.question, message.index)
             case Touch():
-                self._touch(message.session_ids)
+                self._touches.add(message.session_ids, self._now_ms)
             case Resend():
+                self._touches.lose(self._now_ms)
                 self.worker_updates.lose()
             case Present():
                 self.leader_duties.refuse_too_old(sender)
@@ -341,6 +345,8 @@ class NodeCore:
         """A link to another node was made: it need not wait to hear who is there, and who leads."""
         self._presence.tell(node_id)
         self.peer.peer_found(node_id)
+        if node_id == self.peer.leader_id:
+            self._touches.lose(self._now_ms)
 
     def node_skipped(self, node_id: int) -> None:
         """Something that another node sent has not arrived."""
@@ -354,7 +360,7 @@ class NodeCore:
             if round_ == self.worker_updates.round:
                 self._add(payload, count)
         elif kind == TOUCH:
-            self._touch(payload)
+            self._touches.add(payload, self._now_ms)
         elif kind == READ:
             self.machine.read(payload)
         else:
@@ -363,17 +369,11 @@ class NodeCore:
     def worker_gone(self, number: int) -> None:
         """A worker is no longer there, nor what it has heard and not told yet."""
         self.worker_updates.gone(number)
-        self._touch(b"")
+        self._touches.add(b"", self._now_ms)
 
     def _add(self, entries: bytes, count: int) -> None:
         if not self._pending.add(entries, count):
             self.worker_updates.lose()
-
-    def _touch(self, session_ids: bytes) -> None:
-        if self.is_leader:
-            self.session_clock.touch(session_ids)
-        elif self.peer.leader_id:
-            self._nodes.send(self.peer.leader_id, Touch(session_ids))
 
     # --- what comes of it
 
