@@ -179,6 +179,11 @@ def test_an_async_function_is_tried_again_too() -> None:
         return value
 
     assert asyncio.run(Retry(max_tries=3, delay=0.001)(call, 7)) == 7
+    errors += [ConnectionLoss(), ConnectionLoss()]
+    assert asyncio.run(Retry(max_tries=3, delay=0.001)(lambda: call(8))) == 8
+    errors += [ConnectionLoss()] * 3
+    with pytest.raises(RetryFailedError, match="3 times"):
+        asyncio.run(Retry(max_tries=3, delay=0.001)(lambda: call(9)))
 
 
 # ---- watches

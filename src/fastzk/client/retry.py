@@ -5,6 +5,7 @@ Rule: every pause is jittered, or a thousand clients of a server that died come 
 import time
 from collections.abc import Awaitable, Callable
 from random import Random
+from types import CoroutineType
 from typing import ParamSpec, TypeVar, cast
 
 from fastzk.client.values import is_async
@@ -72,15 +73,20 @@ class Retry:
     def __call__(self, func: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
         """What func gives.  Raises RetryFailedError, or what func raises that is no reason to try again.
 
-        Of an async function it is to be awaited, as in_loop()."""
+        Of an async function, or one that gives a coroutine, it is to be awaited, as in_loop()."""
         if is_async(func):
             return cast(_T, self.in_loop(cast(Callable[_P, Awaitable[object]], func), *args, **kwargs))
         pause_s = self._pauses()
         while True:
             try:
-                return func(*args, **kwargs)
+                given = func(*args, **kwargs)
+                break
             except self._causes as error:
                 self._sleep(pause_s(error))
+        if not isinstance(given, CoroutineType):
+            return given
+        begun, again = [given], cast(Callable[_P, Awaitable[object]], func)
+        return cast(_T, self.in_loop(lambda: begun.pop() if begun else again(*args, **kwargs)))
 
     async def in_loop(self, func: Callable[_P, Awaitable[_T]], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
         """The same for asyncio."""
