@@ -209,6 +209,7 @@ def test_nor_is_a_default_for_a_part_that_is_missing(clients: Clients) -> None:
     before = config.update(db="db1", jobs={"a": {}})
     for change in (
         lambda values: values.pop("gone", {}),
+        lambda values: values.pop("gone", {"port": 1}),
         lambda values: values["jobs"].pop("gone", None) or {},
         lambda values: values.get("gone", {}).setdefault("gone", {}),
         lambda values: values.get("gone", {}).pop("gone", {}),
@@ -217,6 +218,18 @@ def test_nor_is_a_default_for_a_part_that_is_missing(clients: Clients) -> None:
             assert config.update(change) == before
     empty = config.update(lambda values: values.clear())
     assert (empty.values, config.update(db="db2").values, config.rollback(empty.version).values) == ({}, {"db": "db2"}, {})
+
+
+def test_what_is_changed_in_place_counts_whatever_is_returned(clients: Clients) -> None:
+    def count(values: dict[str, Any]) -> dict[str, int]:
+        values["n"] += 1
+        return {"n": values["n"]}
+
+    config = Configuration(clients[0], "/c")
+    config.update(n=1, db="db1")
+    with pytest.warns(RuntimeWarning, match="in place"):
+        assert config.update(count).values == {"n": 2, "db": "db1"}
+    assert config.update(lambda values: {"n": values["n"] + 1}).values == {"n": 3}
 
 
 def test_a_timeout_may_be_infinite(clients: Clients, run: Callable[..., Any]) -> None:

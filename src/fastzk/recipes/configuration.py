@@ -41,7 +41,8 @@ from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import checked_client
 
 _NOTHING: Mapping[str, Any] = {}
-_EMPTY_IS_NOTHING = "the function has returned an empty mapping, which is not taken for all values; values.clear() removes all"
+_UNRELATED = "the function has returned a mapping with none of the names: it is not taken for all; values.clear() removes all"
+_IN_PLACE = "the function has changed the values in place, so the other mapping that it has returned is not taken for them"
 _ENTRY = re.compile("[0-9]{10}")  # other children are not of the history
 
 
@@ -71,6 +72,20 @@ def _mappings_in(value: Any) -> Iterator[dict[str, Any]]:
         yield value
     for part in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
         yield from _mappings_in(part)
+
+
+def _changed_by(change: Callable[[dict[str, Any]], object], before: dict[str, Any]) -> tuple[dict[str, Any], str]:
+    """The values that a function makes; and why what it has returned is not taken for them, if its author may have meant that."""
+    values = deepcopy(before)
+    own = list(_mappings_in(values))
+    made = change(values)
+    if not isinstance(made, Mapping) or any(made is each for each in (*own, *_mappings_in(values))):
+        return values, ""  # `lambda values: values.pop("db")` gives what it removes
+    if values != before:
+        return values, _IN_PLACE if made != values else ""
+    if values and values.keys().isdisjoint(made):
+        return values, _UNRELATED  # `values.pop("gone", {"port": 1})` gives its default
+    return dict(made), ""
 
 
 def _encoded(values: Mapping[str, Any]) -> bytes:
@@ -158,9 +173,9 @@ class Configuration:
     def update(self, /, change: Callable[[dict[str, Any]], object] | Mapping[str, Any] = _NOTHING, **values: Any) -> Settings:
         """Changes some values, given as for dict.update(), and gives what is there then.
 
-        change: may also be a function that changes all values in place, or returns a new mapping of all, which is not empty.  It is
-        called again with newer ones when somebody was faster: it must do nothing else.  What it raises is raised, and nothing is
-        changed.
+        change: may also be a function that changes all values in place, or leaves them and returns a new mapping of all, with one
+        of their names at least.  It is called again with newer ones when somebody was faster: it must do nothing else.  What it
+        raises is raised, and nothing is changed.
         Raises as write() does, but for BadVersionError; TypeError for an async function."""
         if not callable(change):
             some = dict(change, **values)
@@ -174,15 +189,9 @@ class Configuration:
         while True:
             data, stat = self._read()
             before = self.settings_of(data, stat)
-            values = deepcopy(before.values)
-            own = list(_mappings_in(values))
-            made = change(values)
-            # Not one that was there: `lambda values: values.pop("db")` gives what it removes.
-            if isinstance(made, Mapping) and not any(made is each for each in (*own, *_mappings_in(values))):
-                if made:
-                    values = dict(made)
-                elif values:  # `values.pop("gone", {})` looks the same
-                    warnings.warn(f"{self.path}: {_EMPTY_IS_NOTHING}", RuntimeWarning, stacklevel=3)
+            values, doubt = _changed_by(change, before.values)
+            if doubt:
+                warnings.warn(f"{self.path}: {doubt}", RuntimeWarning, stacklevel=3)
             data = _encoded(values)
             if data == json.dumps(before.values, sort_keys=True).encode():  # to Python True is 1
                 return before
@@ -210,8 +219,12 @@ class Configuration:
         except NoNodeError:
             raise NoNodeError(f"version {version} of {self.path} is not kept any more, or never was") from None
 
+        def restore(values: dict[str, Any]) -> None:
+            values.clear()
+            values.update(old)
+
         with suppress(ValueError):  # somebody has written something else there
-            return self._update((lambda values: dict(old)) if old else dict.clear)
+            return self._update(restore)
         return self.write(old, ANY_VERSION)
 
     def watch(self, function: Callable[[Settings], object]) -> DataWatch:
