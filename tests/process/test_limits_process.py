@@ -137,6 +137,19 @@ def test_a_quota_of_requests_holds_at_a_worker_that_begins_later(tmp_path: Path)
         assert "/path" in fastzk(tmp_path, "-s", server, "setquota", "alice", "-r", "3", code=2).stderr
 
 
+def test_a_quota_of_requests_slows_down_who_reads_a_whole_tree(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        server = ensemble.node(1).native_host
+        for number in range(80):
+            client.create(f"/a/{number // 10}/{number}", b"%d" % number, makepath=True)
+        listed, exported = (fastzk(tmp_path, "-s", server, *words, "/a").stdout for words in (["ls", "-R"], ["export"]))
+        fastzk(tmp_path, "-s", server, "setquota", "/a", "-r", "80")
+        assert fastzk(tmp_path, "-s", server, "export", "/a").stdout == exported
+        assert fastzk(tmp_path, "-s", server, "ls", "-R", "/a").stdout == listed
+        fastzk(tmp_path, "-s", server, "cp", "/a", "/b")
+        assert client.get("/b/7/79")[0] == b"79"
+
+
 def test_a_quota_of_requests_holds_at_a_node_that_hears_of_it_before_it_serves(tmp_path: Path) -> None:
     """Its worker is there by then, and is told of no change."""
     with Ensemble(3, tmp_path, ["--workers", "1"]) as ensemble:

@@ -10,11 +10,11 @@ import click
 
 from fastzk.cli.connection import WHO
 from fastzk.cli.copying import Copied, is_ephemeral, is_kept_by_servers
-from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in
+from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in, patiently
 from fastzk.client import many
 from fastzk.client.client import Client
-from fastzk.data import ACL
-from fastzk.errors import NoNodeError
+from fastzk.data import ACL, ZnodeStat
+from fastzk.errors import NoNodeError, ThrottledOpError
 
 # So many znodes at a time are likely to have these bytes; at first they are few, since each may be large.
 _PART_BYTES, _FIRST = 8 << 20, 64
@@ -30,7 +30,7 @@ def read(client: Client, top: str) -> Iterator[list[Copied]]:
     """A znode and all below it.  While the caller has a part, the next one is on its way.  Raises NoNodeError, and as look().
 
     So a tree of some hundred znodes is known as a whole before anything is done with it."""
-    if client.exists(top) is None:
+    if patiently(client.exists, top) is None:
         raise NoNodeError(top)
     # The next one is the last: paths, and between them znodes that were read with others before them.
     waiting: list[str | Copied] = [top]
@@ -64,10 +64,13 @@ class _Asked:
         """For each what it is, and the number of its children; None for one that has gone, or belongs to a session."""
         for path, data, acl in zip(self._wanted, self._data, self._acls, strict=True):
             try:
-                (value, stat), (entries, after) = data.get(), acl.get()
+                try:
+                    (value, stat), (entries, after) = data.get(), acl.get()
+                except ThrottledOpError:
+                    (value, stat), (entries, after) = self._alone(path)
                 while (stat.czxid, stat.version, stat.aversion) != (after.czxid, after.version, after.aversion):
                     # It has changed in between: this may be a secret from before, and the ACL of what took its place.
-                    (value, stat), (entries, after) = self._client.get(path), self._client.get_acls(path)
+                    (value, stat), (entries, after) = self._alone(path)
             except NoNodeError:
                 yield None
                 continue
@@ -77,6 +80,9 @@ class _Asked:
             if _is_hidden(tuple(entries)):
                 raise click.ClickException(f"the servers hide the ACL of {path}, so a copy would be nobody's; {WHO}")
             yield Copied(path[self._above :] or "/", value, entries), stat.numChildren
+
+    def _alone(self, path: str) -> tuple[tuple[bytes, ZnodeStat], tuple[list[ACL], ZnodeStat]]:
+        return patiently(self._client.get, path), patiently(self._client.get_acls, path)
 
 
 class _Part:

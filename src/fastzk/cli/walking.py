@@ -1,19 +1,35 @@
 """Everything below a znode, a level at a time, with many requests under way.
 
 Rule: the tree may change meanwhile: what has gone when it is looked at is left out.
+Rule: a quota of requests slows a walk down, and does not end it.
 Rule: who only looks sees what he may, and is told what not (`closed`); who does more with it must not take a part for all."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import TypeVar
 
 import click
 
 from fastzk.client import many
 from fastzk.client.client import Client
-from fastzk.errors import AnswerLostError, FastzkError, NoAuthError, NoNodeError
+from fastzk.errors import AnswerLostError, FastzkError, NoAuthError, NoNodeError, ThrottledOpError
 from fastzk.limits import OUTPUT_BYTES_MAX, PATH_BYTES_MAX
 
 LISTINGS_MAX = 1000  # under way at a time
+# A request that a quota refuses is made again so often, with such pauses: the least quota that allows any is one in a second.
+THROTTLED_TRIES, THROTTLED_PAUSE_S = 100, 0.02
+
+_T = TypeVar("_T")
+
+
+def patiently(read: Callable[[str], _T], path: str) -> _T:
+    """What a read gives, as soon as a quota of requests allows it.  Raises ThrottledOpError when that allows none."""
+    for _ in range(THROTTLED_TRIES):
+        with suppress(ThrottledOpError):
+            return read(path)
+        time.sleep(THROTTLED_PAUSE_S)
+    return read(path)
 
 
 def levels(
@@ -24,7 +40,7 @@ def levels(
     closed: takes the paths of those whose children may not be seen.  Raises NoNodeError when the first one is missing; NoAuthError
     when that one is closed, and without a list for the others, too."""
     with listing(client):
-        level: list[tuple[str, Sequence[str]]] = [(path, sorted(client.get_children(path)))]
+        level: list[tuple[str, Sequence[str]]] = [(path, sorted(patiently(client.get_children, path)))]
     while level and depth != 0:
         yield level
         depth = None if depth is None else depth - 1
@@ -69,13 +85,19 @@ def tell_closed(closed: Sequence[str]) -> int:
 
 def listed(client: Client, asked: Sequence[str], closed: list[str] | None = None) -> Iterator[tuple[str, Sequence[str]]]:
     """The children of each that is there, sorted.  closed: as for levels()."""
-    for path, names in zip(asked, many.get_children(client, asked), strict=True):
+    for path, answer in zip(asked, many.get_children(client, asked), strict=True):
+        names = _listed_alone(client, path) if isinstance(answer, AnswerLostError | ThrottledOpError) else answer
         if not isinstance(names, FastzkError):
             yield path, sorted(names) if names else ()  # most have none: nothing is kept for them
         elif isinstance(names, NoAuthError) and closed is not None:
             closed.append(path)
-        elif isinstance(names, AnswerLostError):
-            with listing(client):
-                yield path, sorted(client.get_children(path))
         elif not isinstance(names, NoNodeError):
             raise names
+
+
+def _listed_alone(client: Client, path: str) -> Sequence[str] | FastzkError:
+    try:
+        with listing(client):
+            return patiently(client.get_children, path)
+    except (NoAuthError, NoNodeError) as error:
+        return error
