@@ -8,7 +8,6 @@ import base64
 import binascii
 import json
 import re
-import struct
 import sys
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
@@ -132,10 +131,10 @@ def acl_of(text: str) -> list[ACL]:
 
 def is_valid_id(named: Id) -> bool:
     """Whether fastzk's nodes take it in an ACL."""
-    from fastzk._core.tree.acl import cleaned  # few commands need it
+    from fastzk._core.tree.acl import cleaned  # few commands need these
+    from fastzk.wire.jute import ACLS
 
-    texts = [struct.pack("!i", len(each)) + each for each in (named.scheme.encode(), named.id.encode())]
-    return cleaned(struct.pack("!ii", 1, Perms.READ) + b"".join(texts)) is not None
+    return cleaned(ACLS.encode([ACL(int(Perms.READ), named)])) is not None
 
 
 def text_of_event(event: WatchedEvent) -> str:
