@@ -4,6 +4,7 @@ themselves, and nobody believes in a lock that is gone.
 Method: the pages docs/backup.md and docs/recovery.md, command by command, on real nodes with clients that stay."""
 
 import contextlib
+import errno
 import os
 import re
 import shutil
@@ -12,12 +13,15 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 from kazoo.client import KazooClient, KazooState
 from kazoo.retry import KazooRetry
 
+from fastzk.cli.backup import _spare_newer
+from fastzk.node.admin.outside_query import read_newest
 from fastzk.node.process import recover
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, wait_for
 from support.clients import kazoo_client
@@ -317,7 +321,14 @@ def test_what_is_taken_from_a_node_that_is_left_alone_is_told_as_old(ensemble: E
     assert fastzk(tmp_path, "backup", str(alone.data_dir), str(file)).stderr == "", "who has ended a node knows it"
 
 
-def test_a_node_that_is_down_replaces_no_newer_backup(disk: Path, tmp_path: Path) -> None:
+def failing_for(file: Path, pread, fd: int, size: int, offset: int) -> bytes:
+    """os.pread() of a disk that cannot read one file."""
+    if os.path.samestat(os.fstat(fd), file.stat()):
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+    return pread(fd, size, offset)
+
+
+def test_a_node_that_is_down_replaces_no_newer_backup(disk: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     copy, file = tmp_path / "copy", tmp_path / "today"
     with Ensemble(1, disk) as ensemble:
         node = ensemble.node(1)
@@ -330,6 +341,10 @@ def test_a_node_that_is_down_replaces_no_newer_backup(disk: Path, tmp_path: Path
         fastzk(tmp_path, "backup", str(node.data_dir), str(file))
     newer = file.read_bytes()
     assert "is a newer backup, and stays" in fastzk(tmp_path, "backup", str(copy), str(file), code=1).stderr
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "pread", partial(failing_for, file, os.pread))
+        with pytest.raises(OSError, match="Input/output error"):
+            _spare_newer(file, read_newest(str(copy)))
     (copy / "vote").unlink()
     told = fastzk(tmp_path, "backup", str(copy), str(file), code=1).stderr
     assert ("the newest writes may be missing" in told, "is a newer backup, and stays" in told) == (True, True)
