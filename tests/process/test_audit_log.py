@@ -5,16 +5,18 @@ Method: a real node with two workers, a client of ZooKeeper's protocol, and the 
 import getpass
 import re
 import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 from kazoo.client import KazooClient
-from kazoo.exceptions import NoNodeError, ZookeeperError
-from kazoo.security import make_acl
+from kazoo.exceptions import InvalidACLError, NoNodeError, ZookeeperError
+from kazoo.security import CREATOR_ALL_ACL, make_acl
 
 from fastzk.defs import OpCode
+from fastzk.node.security.credentials import digest_of
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, wait_for
-from fastzk.wire.records import Create, GetChildren
+from fastzk.wire.records import Create, GetChildren, encode_request
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -94,17 +96,46 @@ def test_changes_are_written_as_zookeeper_does(disk: Path, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("algorithm", ["SHA1", "SHA-256"])
-def test_a_password_that_is_given_without_a_user_is_not_in_it(disk: Path, tmp_path: Path, algorithm: str) -> None:
+def test_a_password_in_the_wrong_place_is_not_in_it(disk: Path, tmp_path: Path, algorithm: str) -> None:
     path = tmp_path / "audit.log"
     with Ensemble(1, disk, ["--audit-log", str(path), "--digest-alg", algorithm]) as ensemble:
         client = KazooClient(ensemble.node(1).zk_host, auth_data=[("digest", "hunter2")])
         client.start(SERVE_S_MAX)
+        client.create("/b")
+        for scheme, name in (("auth", "alice:hunter2"), ("digest", "alice:hunter2"), ("digest", "hunter2"), ("user", "a:hunter2")):
+            with suppress(InvalidACLError):
+                client.set_acls("/b", [make_acl("world", "anyone", all=True), make_acl(scheme, name, read=True)])
+        client.set_acls("/b", [make_acl("digest", digest_of("bob:secret", algorithm), read=True)])
         client.create("/a")
         client.stop()
         client.close()
         wait_for(lambda: "znode=/a" in path.read_text(), SERVE_S_MAX, "the line")
     assert "user=127.0.0.1,digest\t" in path.read_text()
     assert "hunter2" not in path.read_text()
+    assert f"acl=digest:{digest_of('bob:secret', algorithm)}:r\t" in path.read_text()
+
+
+def test_no_way_to_write_a_request_keeps_it_out(disk: Path, tmp_path: Path) -> None:
+    path = tmp_path / "audit.log"
+    with Ensemble(1, disk, ["--workers", "1", "--audit-log", str(path)]) as ensemble:
+        node = ensemble.node(1)
+        client = KazooClient(node.zk_host, auth_data=[("digest", "alice:secret")])
+        client.start(SERVE_S_MAX)
+        client.create("/null-id", acl=CREATOR_ALL_ACL)
+        transaction = client.transaction()
+        transaction.create("/in-multi", acl=CREATOR_ALL_ACL)
+        transaction.commit()
+        client.stop()
+        client.close()
+        with RawClient(node.zk) as raw:
+            raw.connect()
+            open_acl, odd_acl = ([make_acl(*who, all=True)] for who in (("world", "anyone"), ("digest", "a:$$")))
+            raw.send_raw(1, OpCode.CREATE, encode_request(Create("/longer", b"", open_acl, 0)) + b"more")
+            raw.send_raw(2, OpCode.CREATE, encode_request(Create("/no-utf8", b"", odd_acl, 0)).replace(b"$$", b"\xff\xff"))
+            assert [raw.receive().err for _ in range(2)] == [0, 0]
+        node.stop()
+    written = re.findall(r"operation=create\tznode=/(\S+)\tznode_type=persistent\tresult=success", path.read_text())
+    assert written == ["null-id", "in-multi", "longer", "no-utf8"]
 
 
 def test_who_leaves_before_the_answer_is_in_it_too(disk: Path, tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from __future__ import annotations
 import base64
 import logging
 import os
+import re
 import struct
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -25,11 +26,12 @@ from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
 from fastzk.node.security.hashes import hasher
+from fastzk.node.worker.audit_requests import operations_in, request_in
 from fastzk.state.reconfig import FINALIZE, ReconfigError, decode_reconfig, rules_to_finalize
 from fastzk.storage.permissions import user_name
 from fastzk.wire import jute
 from fastzk.wire.jute import RecordError
-from fastzk.wire.records import decode_reply, decode_request
+from fastzk.wire.records import decode_reply
 
 _HEAD = struct.Struct("<IIQ")
 _OP = struct.Struct("<i")  # of a large write
@@ -60,6 +62,7 @@ _TYPES = (
     "persistent_with_ttl",
     "persistent_sequential_with_ttl",
 )
+_HASH = re.compile(r"[A-Za-z0-9+/]{27}=|[A-Za-z0-9+/]{38,86}={0,2}")  # of any of config.DIGEST_ALGORITHMS
 _CONFIG = "/zookeeper/config"
 _ENDED = "ephemeralZNodeDeletionOnSessionCloseOrExpire"
 
@@ -214,19 +217,17 @@ def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bo
         )
         return
     try:
-        asked = decode_request(op, request)
         answered: Any = None if err else decode_reply(op, answer)
+        if op != OpCode.MULTI:
+            yield err == 0, _change(op, request_in(op, request)[0], answered)
+        elif err or any(each.op == OpCode.ERROR for each in answered):
+            yield False, {"operation": operation}
+        else:
+            for each, result in zip(operations_in(request, len(answered)), answered, strict=True):
+                if each.op in _OPERATIONS:
+                    yield True, _change(each.op, each, result.value)
     except RecordError:
-        yield False, {"operation": operation}
-        return
-    if op != OpCode.MULTI:
-        yield err == 0, _change(op, asked, answered)
-    elif err or any(each.op == OpCode.ERROR for each in answered):
-        yield False, {"operation": operation}
-    else:
-        for each, result in zip(asked.operations, answered, strict=True):
-            if each.op in _OPERATIONS:
-                yield True, _change(each.op, each, result.value)
+        yield err == 0, {"operation": operation}
 
 
 def _is_finalize(reconfig: bytes) -> bool:
@@ -250,7 +251,17 @@ def _change(op: int, asked: Any, answered: Any) -> dict[str, str]:
 
 def _entry(acl: ACL) -> str:
     perms = "".join(letter for letter, bit in (("c", 4), ("d", 8), ("r", 1), ("w", 2), ("a", 16)) if acl.perms & bit)
-    return f"{acl.id.scheme}:{acl.id.id}:{perms}"
+    return f"{acl.id.scheme}:{_without_password(acl.id)}:{perms}"
+
+
+def _without_password(named: Id) -> str:
+    """People write one behind `auth`, where no id counts, and in the place of a digest's hash."""
+    if named.scheme in ("world", "ip", "x509", "sasl"):
+        return named.id
+    name, colon, digest = named.id.partition(":")
+    if named.scheme != "digest" or not colon:
+        return ""
+    return named.id if _HASH.fullmatch(digest) else f"{name}:x"
 
 
 def _user(who: Id, hash_of: Callable[[bytes], bytes]) -> str:
