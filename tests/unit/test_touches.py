@@ -1,21 +1,26 @@
 """Goal: a follower tells its leader again who was heard when that may be lost, each session once, and none for ever.
 
-Method: the part alone, between a list for the links and a record of who leads; time is a number."""
+Method: the part alone, of a node that follows, with a list for the links; time is a number."""
 
 from array import array
-from types import SimpleNamespace
+from random import Random
 
 from fastzk import limits
 from fastzk.node.engine.session_clock import SessionClock
 from fastzk.node.engine.touches import Touches
+from fastzk.raft.messages import Append
+from fastzk.raft.peer import Membership, Peer
+from support.range_disk import RangeDisk
 
+HEARTBEAT = Append(2, 1, 0, 0, (), 0, 1)
 LEADERLESS_MS = limits.LEADERLESS_MS_MIN
 SERVING_MS = LEADERLESS_MS + limits.TOUCH_GRACE_MS
 
 
 class Follower:
     def __init__(self) -> None:
-        self.peer = SimpleNamespace(leader_id=2, is_leading=lambda: False)
+        self.peer = Peer(1, Membership((1, 2, 3)), log=RangeDisk(), epoch=1, vote=None, random=Random(1))
+        self.peer.step(HEARTBEAT)
         self.is_linked = True
         self.told: list[list[int]] = []
         self.touches = Touches(self.peer, self, SessionClock(2000, 0), LEADERLESS_MS)
@@ -46,11 +51,12 @@ def test_what_could_not_leave_is_told_as_soon_as_it_can() -> None:
     follower.is_linked = False
     follower.hear(0, 7)
     follower.touches.tick(50)
-    follower.is_linked, follower.peer.leader_id = True, None
+    follower.is_linked = True
+    follower.peer.peer_lost(HEARTBEAT.sender)
     follower.hear(250, 8)
     follower.touches.tick(300)
     assert follower.told == []
-    follower.peer.leader_id = 2
+    follower.peer.step(HEARTBEAT)
     follower.touches.tick(350)
     assert follower.told == [[7, 8]]
 
