@@ -24,11 +24,16 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.security import make_acl, make_digest_acl
 
+from fastzk import Client
+from fastzk.data import OPEN_ACL_UNSAFE
+from fastzk.defs import OpCode
 from fastzk.node.security.certificates import subject_name
 from fastzk.storage.snapshots import TEMPORARY, snapshot_name
 from fastzk.storage.stored_state import read_state, write_state
 from fastzk.testing.ensemble import Ensemble, Node, free_ports, memory_bytes, process_name, wait_for
+from fastzk.wire import records
 from support.certificates import Authority, has_openssl
+from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
 
@@ -237,6 +242,19 @@ def test_a_backup_is_what_the_command_writes_and_for_who_is_named(disk: Path) ->
         wait_for(
             lambda: found.fetch(1, "/commands/snap", ann)[0] == 200, SECONDS, "the first one's end, though its client has left"
         )
+
+
+def test_a_name_in_an_acl_that_is_no_utf_8_is_in_nobodys_way(disk: Path) -> None:
+    """As a program in C writes it where text is Latin-1."""
+    acl = [*OPEN_ACL_UNSAFE, make_digest_acl("ann", "secret", all=True), make_acl("digest", "j?rgen:hash", read=True)]
+    body = records.encode_request(records.SetAcl("/", acl, -1)).replace(b"j?rgen", "jürgen".encode("latin-1"))
+    with site(disk, 1) as found, RawClient((node := found.ensemble.node(1)).zk) as raw, Client(node.native_host) as client:
+        raw.connect()
+        raw.send_raw(1, OpCode.SET_ACL, body)
+        assert raw.receive().err == 0
+        assert found.fetch(1, "/commands/snapshot", "digest ann:secret")[0] == 200
+        assert client.get_acls("/")[0][2].id.id == "j\ufffdrgen:hash"
+        assert raw.call(records.GetAcl("/")).value(OpCode.GET_ACL)[0][2].id.id == "j\ufffdrgen:hash"
 
 
 def test_snapshots_are_counted_and_one_that_is_given_up_is_told_until_the_next(disk: Path) -> None:

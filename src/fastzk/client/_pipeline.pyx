@@ -341,6 +341,13 @@ cdef object _string(jute_t *reader):
         return None
 
 
+cdef object _any_text(jute_t *reader):
+    """As ANY_TEXT of wire/jute.py."""
+    cdef int32_t size
+    cdef const char *at = jute_bytes(reader, &size)
+    return "" if at == NULL else PyUnicode_DecodeUTF8(at, size, b"replace")
+
+
 cdef object _strings(jute_t *reader):
     cdef int32_t count = jute_int(reader)
     cdef list names = []
@@ -388,8 +395,8 @@ cdef object _acl(jute_t *reader):
     cdef object identity = PyType_GenericAlloc(_Id, 2)
     _put(entry, 0, jute_int(reader))
     _put(entry, 1, identity)
-    _put(identity, 0, _string(reader))
-    _put(identity, 1, _string(reader))
+    _put(identity, 0, _any_text(reader))
+    _put(identity, 1, _any_text(reader))
     return entry
 
 

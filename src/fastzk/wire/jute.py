@@ -107,6 +107,11 @@ def _decode_required_string(data: bytes, at: int) -> tuple[str, int]:
     return value.decode(), end
 
 
+def _decode_any_text(data: bytes, at: int) -> tuple[str, int]:
+    value, end = _decode_buffer(data, at)
+    return (value or b"").decode(errors="replace"), end
+
+
 def _encode_acl(value: ACL) -> bytes:
     return _INT.pack(value.perms) + _encode_string(value.id.scheme) + _encode_string(value.id.id)
 
@@ -122,8 +127,8 @@ def _encode_id(value: Id) -> bytes:
 
 
 def _decode_id(data: bytes, at: int) -> tuple[Id, int]:
-    scheme, at = _decode_required_string(data, at)
-    name, at = _decode_required_string(data, at)
+    scheme, at = _decode_any_text(data, at)
+    name, at = _decode_any_text(data, at)
     return Id(scheme, name), at
 
 
@@ -165,6 +170,8 @@ BOOL = Kind(_encode_bool, _decode_bool)
 BUFFER = Kind(_encode_buffer, _decode_buffer)
 STRING = Kind(_encode_string, _decode_required_string)
 STRING_OR_NULL = Kind(_encode_string, _decode_string)
+# What others have written and no server checks, as an ACL's ids: null is empty, as kazoo sends that; what is no UTF-8 is U+FFFD.
+ANY_TEXT = Kind(_encode_string, _decode_any_text)
 STAT = Kind(_encode_stat, _decode_stat)
 ACL_ENTRY = Kind(_encode_acl, _decode_acl)
 ID = Kind(_encode_id, _decode_id)
