@@ -214,7 +214,7 @@ def test_nor_is_a_default_for_a_part_that_is_missing(clients: Clients) -> None:
         lambda values: values.get("gone", {}).setdefault("gone", {}),
         lambda values: values.get("gone", {}).pop("gone", {}),
     ):
-        with pytest.warns(RuntimeWarning, match="values.clear"):
+        with pytest.warns(RuntimeWarning, match="lacks some of the names"):
             assert config.update(change) == before
     empty = config.update(lambda values: values.clear())
     assert (empty.values, config.update(db="db2").values, config.rollback(empty.version).values) == ({}, {"db": "db2"}, {})
@@ -227,9 +227,24 @@ def test_what_is_changed_in_place_counts_whatever_is_returned(clients: Clients) 
 
     config = Configuration(clients[0], "/c")
     config.update(n=1, db="db1")
-    with pytest.warns(RuntimeWarning, match="in place"):
+    with pytest.warns(RuntimeWarning, match="lacks some of the names"):
         assert config.update(count).values == {"n": 2, "db": "db1"}
-    assert config.update(lambda values: {"n": values["n"] + 1}).values == {"n": 3}
+    with pytest.warns(RuntimeWarning, match="says otherwise"):
+        assert config.update(lambda values: (dict(values), values.update(n=3))[0]).values == {"n": 3, "db": "db1"}
+
+
+def test_no_name_is_lost_by_what_a_function_returns(clients: Clients) -> None:
+    def in_a_shallow_copy(values: dict[str, Any]) -> dict[str, Any]:
+        new = dict(values)
+        new["db"]["port"], new["host"] = 7, "b"
+        return new
+
+    config = Configuration(clients[0], "/c")
+    before = config.update(host="a", db={"host": "d"})
+    for change in (lambda values: values.pop("gone", {"host": ""}), lambda values: values["db"] | {"port": 2}):
+        with pytest.warns(RuntimeWarning, match="lacks some of the names"):
+            assert config.update(change) == before
+    assert config.update(in_a_shallow_copy).values == {"host": "b", "db": {"host": "d", "port": 7}}
 
 
 def test_a_timeout_may_be_infinite(clients: Clients, run: Callable[..., Any]) -> None:
