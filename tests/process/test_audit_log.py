@@ -3,8 +3,11 @@
 Method: a real node with two workers, a client of ZooKeeper's protocol, and the lines that its file has then."""
 
 import getpass
+import os
 import re
+import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,7 +18,7 @@ from kazoo.security import CREATOR_ALL_ACL, make_acl
 
 from fastzk.defs import OpCode
 from fastzk.node.security.credentials import digest_of
-from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, wait_for
+from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, monitored, wait_for
 from fastzk.wire.records import Create, GetChildren, encode_request
 from support.rawclient import RawClient
 
@@ -102,7 +105,8 @@ def test_a_password_in_the_wrong_place_is_not_in_it(disk: Path, tmp_path: Path, 
         client = KazooClient(ensemble.node(1).zk_host, auth_data=[("digest", "hunter2")])
         client.start(SERVE_S_MAX)
         client.create("/b")
-        for scheme, name in (("auth", "alice:hunter2"), ("digest", "alice:hunter2"), ("digest", "hunter2"), ("user", "a:hunter2")):
+        slips = [(scheme, "alice:hunter2") for scheme in ("auth", "digest", "sasl", "x509", "ip", "world", "user")]
+        for scheme, name in (*slips, ("digest", "hunter2"), ("alice:hunter2", "")):
             with suppress(InvalidACLError):
                 client.set_acls("/b", [make_acl("world", "anyone", all=True), make_acl(scheme, name, read=True)])
         client.set_acls("/b", [make_acl("digest", digest_of("bob:secret", algorithm), read=True)])
@@ -153,6 +157,33 @@ def test_who_leaves_before_the_answer_is_in_it_too(disk: Path, tmp_path: Path) -
     written = re.findall(r"operation=create\tznode=/(\w+)\tznode_type=persistent\tresult=success", path.read_text())
     assert len(there) > 2
     assert sorted(written) == sorted(set(there) - {"zookeeper"})
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+def test_what_is_under_way_when_a_node_is_stopped_is_in_it(disk: Path, tmp_path: Path, is_answered: bool) -> None:
+    """The other nodes stand still until the client is let go of, or until the worker has ended."""
+    path = tmp_path / "audit.log"
+    with Ensemble(3, disk, ["--workers", "1", "--audit-log", str(path)]) as ensemble:
+        node = next(each for each in ensemble.nodes if monitored(each.zk)["zk_server_state"] == "follower")
+        others = [pid for each in ensemble.nodes if each is not node for pid in each.pids()]
+        with RawClient(node.zk) as client, ThreadPoolExecutor(1) as pool:
+            client.connect()
+            try:
+                for pid in others:
+                    os.kill(pid, signal.SIGSTOP)
+                before = int(monitored(node.zk)["zk_outstanding_requests"])
+                client.send(Create("/last", b"", [make_acl("world", "anyone", all=True)], 0))
+                wait_for(lambda: int(monitored(node.zk)["zk_outstanding_requests"]) > before, SERVE_S_MAX, "it to be taken")
+                stopped = pool.submit(node.stop)
+                assert client.receive_end() == []
+                if not is_answered:
+                    stopped.result()
+            finally:
+                for pid in others:
+                    os.kill(pid, signal.SIGCONT)
+            assert stopped.result() == 0
+    told = re.findall(r"operation=create\tznode=/last\tznode_type=persistent\tresult=(\w+)", path.read_text())
+    assert told == ["success" if is_answered else "invoked"]
 
 
 def test_ephemerals_of_an_expired_session_are_in_it_though_nobody_has_watched_for_seconds(disk: Path, tmp_path: Path) -> None:

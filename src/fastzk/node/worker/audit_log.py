@@ -3,7 +3,8 @@
     2026-01-31 10:15:30,123 INFO audit.Slf4jAuditLogger: session=0x1  user=10.0.0.5,alice  ip=10.0.0.5  operation=create  ...
 
 It is made of what passes between a worker and its engine (EngineLink.take_overheard): writes on their way, by whom, and what became
-of them.  So it has those, too, whose client was gone before the answer, and costs nothing while it is off.
+of them.  So it has those, too, whose client was gone before the answer, and costs nothing while it is off.  A worker that ends
+waits for what is under way; a write of which it hears no more is `invoked`: it may be done yet.
 Ephemerals that go with their session are told by every node, as in ZooKeeper: the client's own node may be down.
 Rules: fields are joined by tabs, and empty ones left out.  Nobody can write a line of his own: what is not printable becomes `?`.
 The file is opened for each batch of lines, so that it can be moved away at any time.  Each worker writes its own batches, so a
@@ -12,6 +13,7 @@ line has the time at which the worker heard of it: the order of all is that of t
 from __future__ import annotations
 
 import base64
+import ipaddress
 import logging
 import os
 import re
@@ -24,6 +26,7 @@ from typing import Any
 
 from fastzk.data import ACL, Id
 from fastzk.defs import OpCode
+from fastzk.errors import ErrorCode
 from fastzk.node.engine.worker_links import COMMIT, SERVING, STATUS, STATUS_KIND
 from fastzk.node.security.hashes import hasher
 from fastzk.node.worker.audit_requests import operations_in, request_in
@@ -63,6 +66,8 @@ _TYPES = (
     "persistent_sequential_with_ttl",
 )
 _HASH = re.compile(r"[A-Za-z0-9+/]{27}=|[A-Za-z0-9+/]{38,86}={0,2}")  # of any of config.DIGEST_ALGORITHMS
+_END_S = 1.0  # for which a worker that ends waits for writes under way
+_ANYONE = Id("world", "anyone")
 _CONFIG = "/zookeeper/config"
 _ENDED = "ephemeralZNodeDeletionOnSessionCloseOrExpire"
 
@@ -149,6 +154,24 @@ class Auditor:
                 self._hear_writes(passed, at, at + size)
             at += size
 
+    def _under_way(self) -> Iterator[tuple[int, Sequence[Id], int, bytes]]:
+        """Session, who it is, operation and body of writes without an answer; not of former connections, which send them again."""
+        for session_id, session in self._sessions.items():
+            newest = max(session.who, default=0)
+            for (attach_zxid, _), (op, request) in session.asked.items():
+                if op in _OPERATIONS and attach_zxid >= newest:
+                    yield session_id, session.who.get(attach_zxid, ()), op, request
+
+    def is_waiting(self) -> bool:
+        """Whether a write is under way."""
+        return any(self._under_way())
+
+    def last_lines(self, wall_ms: int) -> Iterator[str]:
+        """Of the writes that are under way."""
+        for session_id, who, op, request in self._under_way():
+            line = self._line_of(session_id, who, "invoked", _tried(op, request))
+            yield from _stamped(wall_ms, [(True, line)])
+
     def _hear_writes(self, passed: bytes, at: int, end: int) -> None:
         while at < end:
             size, body_size, op, _, session_id, attach_zxid, serial, *_ = _ENTRY.unpack_from(passed, at)
@@ -201,10 +224,38 @@ class Auditor:
                     del session.who[former]
             return
         who = session.who.get(attach_zxid, ())
+        for is_good, told in _told(op, request, err, body):
+            yield is_good, self._line_of(session_id, who, "success" if is_good else "failure", told)
+
+    def _line_of(self, session_id: int, who: Sequence[Id], result: str, told: dict[str, str]) -> str:
         ip = next((each.id for each in who if each.scheme == "ip"), "")
         users = ",".join(dict.fromkeys([_user(each, self._hash_of) for each in who]))
-        for is_good, told in _told(op, request, err, body):
-            yield is_good, _line(f"{session_id:#x}", users, ip, result="success" if is_good else "failure", **told)
+        return _line(f"{session_id:#x}", users, ip, result=result, **told)
+
+
+class AuditLog:
+    """One worker's.  take: gives what has passed since it was last called."""
+
+    def __init__(self, path: str, auditor: Auditor, take: Callable[[], bytes]) -> None:
+        self._file, self._auditor, self._take = AuditFile(path), auditor, take
+
+    def write(self) -> None:
+        """The lines of what has passed."""
+        self._file.try_write(list(self._auditor.lines(self._take())))
+
+    def end(self, turn: Callable[[], object]) -> None:
+        """The last lines.  turn: waits a moment for the engine."""
+        end_s = time.monotonic() + _END_S
+        self.write()
+        while self._auditor.is_waiting() and time.monotonic() < end_s:
+            turn()
+            self.write()
+        self._file.try_write(list(self._auditor.last_lines(time.time_ns() // 1_000_000)))
+
+
+def _tried(op: int, request: bytes) -> dict[str, str]:
+    """What is known of a write without its answer: as much as of one that has failed."""
+    return next(_told(op, request, ErrorCode.CONNECTION_LOSS, b""))[1]
 
 
 def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bool, dict[str, str]]]:
@@ -251,17 +302,25 @@ def _change(op: int, asked: Any, answered: Any) -> dict[str, str]:
 
 def _entry(acl: ACL) -> str:
     perms = "".join(letter for letter, bit in (("c", 4), ("d", 8), ("r", 1), ("w", 2), ("a", 16)) if acl.perms & bit)
-    return f"{acl.id.scheme}:{_without_password(acl.id)}:{perms}"
+    return f"{acl.id.scheme.partition(':')[0]}:{_without_password(acl.id)}:{perms}"
 
 
 def _without_password(named: Id) -> str:
-    """People write one behind `auth`, where no id counts, and in the place of a digest's hash."""
-    if named.scheme in ("world", "ip", "x509", "sasl"):
-        return named.id
-    name, colon, digest = named.id.partition(":")
-    if named.scheme != "digest" or not colon:
-        return ""
-    return named.id if _HASH.fullmatch(digest) else f"{name}:x"
+    """People write USER:PASSWORD behind any scheme, or in its place: only what looks like an id of its scheme is told."""
+    name, colon, rest = named.id.partition(":")
+    if named.scheme in ("sasl", "x509"):
+        return f"{name}:x" if colon and "=" not in name else named.id
+    if named.scheme == "digest" and colon:
+        return named.id if _HASH.fullmatch(rest) else f"{name}:x"
+    return named.id if named == _ANYONE or (named.scheme == "ip" and _is_network(named.id)) else ""
+
+
+def _is_network(text: str) -> bool:
+    try:
+        ipaddress.ip_network(text, strict=False)
+    except ValueError:
+        return False
+    return True
 
 
 def _user(who: Id, hash_of: Callable[[bytes], bytes]) -> str:

@@ -17,7 +17,7 @@ import select
 import signal
 import socket
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from types import FrameType
 from typing import TYPE_CHECKING
@@ -50,6 +50,7 @@ from fastzk.wire.jute import IDS, STRINGS, decode_fields
 
 if TYPE_CHECKING:
     from fastzk.node.security.tls_door import TlsDoor
+    from fastzk.node.worker.audit_log import AuditLog
 
 # Random bytes for session ids' passwords: a thousand connections in one turn take a third of it.
 ENTROPY_BYTES = 64 << 10
@@ -145,7 +146,7 @@ class Worker:
         self._status: tuple[int, int, int, int, int] | None = None
         self._asks: Queries | None = None
         self._placing: ClientBalancer | None = None
-        self._audit: Callable[[], None] | None = None
+        self._audit: AuditLog | None = None
         # What ends the loop's wait besides its own sockets: signals, and questions of other processes.
         self._wakers = select.epoll()
         self._wakers.register(self._wake, select.EPOLLIN)
@@ -293,12 +294,11 @@ class Worker:
             self._loop.open_tls(self._config.tls_fds, self._door)
 
     def _open_audit_log(self) -> None:
-        from fastzk.node.worker.audit_log import AuditFile, Auditor  # nobody else should wait for it
+        from fastzk.node.worker.audit_log import AuditLog, Auditor  # nobody else should wait for it
 
-        file = AuditFile(self._config.audit_log)
         auditor = Auditor(tells_ends=self._config.stats_slot == 0, digest_algorithm=self._config.digest_algorithm)
         self._link.begin_overhearing()
-        self._audit = lambda: file.try_write(list(auditor.lines(self._link.take_overheard())))
+        self._audit = AuditLog(self._config.audit_log, auditor, self._link.take_overheard)
 
     def _open_desk(self) -> None:
         """Makes what answers four-letter words."""
@@ -355,7 +355,7 @@ class Worker:
                 self._check_engine()
                 preemption.look(self._arena.applied_index, _monotonic_ms())
                 if self._audit is not None:
-                    self._audit()
+                    self._audit.write()
                 if self._placing is not None and self._placing.look():
                     loop.hurry()
             if _monotonic_ms() >= second_ms:
@@ -522,7 +522,7 @@ class Worker:
         while self._loop.connection_count and _monotonic_ms() < end_ms:
             self._loop.turn(10)
         if self._audit is not None:
-            self._audit()
+            self._audit.end(lambda: self._loop.turn(10))
         logger.info("worker %d ends", self._config.worker)
 
     def _close(self) -> None:
