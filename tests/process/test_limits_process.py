@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from fastzk import Client
+from fastzk.client import many
 from fastzk.data import OPEN_ACL_UNSAFE
+from fastzk.errors import ThrottledOpError
 from fastzk.limits import CONNECTIONS_PER_ADDRESS_MAX
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, monitored, wait_for
 from fastzk.wire.records import Create, Exists
@@ -148,6 +150,48 @@ def test_a_quota_of_requests_slows_down_who_reads_a_whole_tree(tmp_path: Path) -
         assert fastzk(tmp_path, "-s", server, "ls", "-R", "/a").stdout == listed
         fastzk(tmp_path, "-s", server, "cp", "/a", "/b")
         assert client.get("/b/7/79")[0] == b"79"
+
+
+def test_a_quota_of_requests_slows_down_who_changes_or_deletes_a_whole_tree(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        server = ensemble.node(1).native_host
+        for number in range(70):
+            client.create(f"/a/{number // 10}/{number}", makepath=True)
+        fastzk(tmp_path, "-s", server, "setquota", "/a", "-r", "50")
+        fastzk(tmp_path, "-s", server, "setAcl", "-R", "/a", "world:anyone:rda")
+        assert fastzk(tmp_path, "-s", server, "export", "/a").stdout.count("world:anyone:dra") == 78
+        fastzk(tmp_path, "-s", server, "deleteall", "/a")
+        assert client.get_children("/") == ["zookeeper"]
+
+
+def test_groups_and_pages_that_a_quota_of_requests_refuses_are_asked_for_again(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        client.create("/a")
+        fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "/a", "-r", "20")
+        wanted = [path for upper in range(5) for path in (f"/a/{upper}", *(f"/a/{upper}/{lower}" for lower in range(99)))]
+        assert list(many.create(client, [(path, b"", OPEN) for path in wanted])) == wanted
+        for result in [client.exists_async("/a") for _ in range(50)]:
+            result.wait()
+        assert isinstance(result.exception, ThrottledOpError)
+        client.delete("/a", recursive=True)
+        assert client.get_children("/") == ["zookeeper"]
+
+
+def test_who_has_limited_himself_can_see_raise_and_lift_it(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble:
+        at = (tmp_path, "-s", ensemble.node(1).native_host)
+        for limit in ("1", "2"):
+            fastzk(*at, "setquota", "ip:127.0.0.1", "-r", limit)
+        assert fastzk(*at, "listquota", "ip:127.0.0.1").stdout.split()[-1] == "2"
+        fastzk(*at, "delquota", "ip:127.0.0.1")
+        assert "has no quota" in fastzk(*at, "listquota", "ip:127.0.0.1", code=1).stderr
+
+
+def test_a_quota_that_allows_no_request_ends_the_waiting(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        client.create("/a/b/c", makepath=True)
+        fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "/a/b", "-r", "0")
+        assert "than a quota allows" in fastzk(tmp_path, "-s", ensemble.node(1).native_host, "deleteall", "/a", code=1).stderr
 
 
 def test_a_quota_of_requests_holds_at_a_node_that_hears_of_it_before_it_serves(tmp_path: Path) -> None:

@@ -243,6 +243,7 @@ def told(error: FastzkError, place: Place) -> str:
             return f"the servers do not take that ACL for {where}: {IDS}; auth::PERMS needs somebody who has logged in"
         case ThrottledOpError() if not place.is_zookeeper:
             way = "`listquota` tells it, `setquota -r` raises it, and none holds for the super user"
+            where = where or "a znode"
             return f"{where} was asked for more often than a quota allows, of a znode at or above it or of this client; {way}"
         case UnimplementedError():
             return f"{servers} is of a version that does not know how to do this"

@@ -8,7 +8,8 @@ A quota is two znodes, as ZooKeeper keeps them: limits, which clients write, and
 How many requests may come stands there, too (requestsPerSecond, requestsUnderWay): for a path, or of a client, whose quota is that
 of /zookeeper/clients/SCHEME:ID.
 
-Rule: of two quotas one is never within the other: only one of them would count."""
+Rule: of two quotas one is never within the other: only one of them would count.
+Rule: who has a quota of requests himself can still see, raise and remove it."""
 
 import re
 import sys
@@ -25,6 +26,7 @@ from fastzk.cli.walking import below
 from fastzk.cli.znodes import STAT_OPTION, WATCH_OPTION, Watch
 from fastzk.client.client import Client
 from fastzk.client.hosts import members_in, tls_members_in
+from fastzk.client.patience import patiently
 from fastzk.client.transaction import TransactionRequest
 from fastzk.config import ConfigError
 from fastzk.data import Id
@@ -192,10 +194,10 @@ def setquota(connection: Connection, /, path: str, **given: int | None) -> None:
             f"no client is called {path}: it is ip:ADDRESS, digest:USER, sasl:NAME or x509:CN=NAME, as `whoami` says"
         )
     client = _quota_client(connection)
-    if not is_client and client.exists(path) is None:
+    if not is_client and patiently(client.exists, path) is None:
         raise NoNodeError(path)
     home = _home_of(path)
-    if client.exists(f"{home}/{_LIMITS}") is None:
+    if patiently(client.exists, f"{home}/{_LIMITS}") is None:
         _check_alone(client, home.removeprefix(_QUOTAS))
         client.ensure_path(home)
         transaction = client.transaction()
@@ -212,8 +214,8 @@ def listquota(connection: Connection, path: str) -> None:
     """The limits of PATH, and what there is."""
     client, home = _quota_client(connection), _home_of(path)
     try:
-        limits = _parsed(client.get(f"{home}/{_LIMITS}")[0])
-        there = _parsed(client.get(f"{home}/{_STATISTICS}")[0])
+        limits = _parsed(patiently(client.get, f"{home}/{_LIMITS}")[0])
+        there = _parsed(patiently(client.get, f"{home}/{_STATISTICS}")[0])
     except NoNodeError:
         raise click.ClickException(f"{path} has no quota; `setquota` gives it one") from None
     rows = [f"{'':8}{'there':>12}{'soft limit':>12}{'hard limit':>12}"]
@@ -238,17 +240,14 @@ def listquota(connection: Connection, path: str) -> None:
 def delquota(connection: Connection, /, path: str, **named: bool) -> None:
     """Takes the quota of PATH away, or only the limits that are named."""
     client, home = _quota_client(connection), _home_of(path)
-    if client.exists(f"{home}/{_LIMITS}") is None:
+    if patiently(client.exists, f"{home}/{_LIMITS}") is None:
         raise click.ClickException(f"{path} has no quota")
     if lifted := {key: -1 for name, key in _KEYS.items() if named[name]}:
         _change_limits(client, home, lifted)
         return
-    transaction = client.transaction()
-    transaction.delete(f"{home}/{_LIMITS}")
-    transaction.delete(f"{home}/{_STATISTICS}")
-    _commit(transaction)
-    while home != _QUOTAS and not client.get_children(home):
-        client.delete(home)
+    patiently(_delete_quota, client, home)
+    while home != _QUOTAS and not patiently(client.get_children, home):
+        patiently(client.delete, home)
         home = paths.parent_of(home)
 
 
@@ -400,9 +399,16 @@ def _commit(transaction: TransactionRequest) -> None:
             raise result
 
 
+def _delete_quota(client: Client, home: str) -> None:
+    transaction = client.transaction()
+    transaction.delete(f"{home}/{_LIMITS}")
+    transaction.delete(f"{home}/{_STATISTICS}")
+    _commit(transaction)
+
+
 def _change_limits(client: Client, home: str, changed: dict[str, int]) -> None:
-    data, stat = client.get(f"{home}/{_LIMITS}")
-    client.set(f"{home}/{_LIMITS}", _text_of(_parsed(data) | changed), stat.version)
+    data, stat = patiently(client.get, f"{home}/{_LIMITS}")
+    patiently(client.set, f"{home}/{_LIMITS}", _text_of(_parsed(data) | changed), stat.version)
 
 
 def _parsed(data: bytes) -> dict[str, int]:

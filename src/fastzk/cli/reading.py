@@ -10,9 +10,10 @@ import click
 
 from fastzk.cli.connection import WHO
 from fastzk.cli.copying import Copied, is_ephemeral, is_kept_by_servers
-from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in, patiently
+from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in
 from fastzk.client import many
 from fastzk.client.client import Client
+from fastzk.client.patience import patiently
 from fastzk.data import ACL, ZnodeStat
 from fastzk.errors import NoNodeError, ThrottledOpError
 

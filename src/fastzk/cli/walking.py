@@ -4,32 +4,18 @@ Rule: the tree may change meanwhile: what has gone when it is looked at is left 
 Rule: a quota of requests slows a walk down, and does not end it.
 Rule: who only looks sees what he may, and is told what not (`closed`); who does more with it must not take a part for all."""
 
-import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from typing import TypeVar
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 
 import click
 
 from fastzk.client import many
 from fastzk.client.client import Client
-from fastzk.errors import AnswerLostError, FastzkError, NoAuthError, NoNodeError, ThrottledOpError
+from fastzk.client.patience import patiently
+from fastzk.errors import AnswerLostError, FastzkError, NoAuthError, NoNodeError
 from fastzk.limits import OUTPUT_BYTES_MAX, PATH_BYTES_MAX
 
 LISTINGS_MAX = 1000  # under way at a time
-# A request that a quota refuses is made again so often, with such pauses: the least quota that allows any is one in a second.
-THROTTLED_TRIES, THROTTLED_PAUSE_S = 100, 0.02
-
-_T = TypeVar("_T")
-
-
-def patiently(read: Callable[[str], _T], path: str) -> _T:
-    """What a read gives, as soon as a quota of requests allows it.  Raises ThrottledOpError when that allows none."""
-    for _ in range(THROTTLED_TRIES):
-        with suppress(ThrottledOpError):
-            return read(path)
-        time.sleep(THROTTLED_PAUSE_S)
-    return read(path)
 
 
 def levels(
@@ -86,7 +72,7 @@ def tell_closed(closed: Sequence[str]) -> int:
 def listed(client: Client, asked: Sequence[str], closed: list[str] | None = None) -> Iterator[tuple[str, Sequence[str]]]:
     """The children of each that is there, sorted.  closed: as for levels()."""
     for path, answer in zip(asked, many.get_children(client, asked), strict=True):
-        names = _listed_alone(client, path) if isinstance(answer, AnswerLostError | ThrottledOpError) else answer
+        names = _listed_alone(client, path) if isinstance(answer, AnswerLostError) else answer
         if not isinstance(names, FastzkError):
             yield path, sorted(names) if names else ()  # most have none: nothing is kept for them
         elif isinstance(names, NoAuthError) and closed is not None:

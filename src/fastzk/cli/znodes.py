@@ -26,10 +26,11 @@ from fastzk.cli.texts import (
 )
 from fastzk.cli.walking import below, listing, tell_closed
 from fastzk.client.pages import Pages
+from fastzk.client.patience import patiently
 from fastzk.client.watches import WatchFunction
 from fastzk.data import ACL, WatchedEvent, make_digest_acl_credential
 from fastzk.defs import ANY_VERSION
-from fastzk.errors import NoNodeError
+from fastzk.errors import NoNodeError, ThrottledOpError
 
 SORTED_MAX = 100_000  # names of a list: more are not kept in memory
 STAT_OPTION = click.option("-s", "with_stat", is_flag=True, help="Tell the Stat, too.")
@@ -216,7 +217,7 @@ def delete(connection: Connection, path: str, version: int) -> None:
 @pass_connection
 def deleteall(connection: Connection, path: str, batch: int | None) -> None:
     """Deletes PATH and all below it."""
-    if connection.client.exists(path) is None:
+    if patiently(connection.client.exists, path) is None:
         raise NoNodeError(path)
     with listing(connection.client):
         connection.client.delete(path, recursive=True)
@@ -246,10 +247,13 @@ def set_acl(connection: Connection, path: str, acl: str, with_stat: bool, versio
     """Changes the ACL of PATH to ACL, as in world:anyone:r,digest:USER:HASH:cdrwa."""
     entries = _typed_acl(acl)
     lower = below(connection.client, path) if is_recursive else []
-    found = connection.client.set_acls(path, entries, version)
+    found = patiently(connection.client.set_acls, path, entries, version)
     for part in batches(lower):
-        for changed in [connection.client.set_acls_async(each, entries) for each in part]:
-            changed.get()
+        for each, changed in [(each, connection.client.set_acls_async(each, entries)) for each in part]:
+            try:
+                changed.get()
+            except ThrottledOpError:
+                patiently(connection.client.set_acls, each, entries)
     if with_stat or connection.is_json:
         connection.say(json_of_stat(found), text_of_stat(found))
 

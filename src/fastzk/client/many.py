@@ -6,6 +6,7 @@ client and no more, which may have to wait for a disk.  A group that fails as a 
 so what becomes of each is what it would be without groups.
 
 Rule: a read may show writes that are asked for behind it: who reads ahead while he writes wants no order.
+Rule: writes and lists wait for a quota of requests; ThrottledOpError is raised when that allows none.
 Rule: what is wrong with a path is raised here, all else belongs to the znode that it is for."""
 
 import struct
@@ -15,10 +16,19 @@ from typing import Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
+from fastzk.client.patience import patiently
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, ZnodeStat
 from fastzk.defs import ANY_VERSION, OpCode
-from fastzk.errors import AuthFailedError, ConnectionClosedError, ConnectionLoss, FastzkError, SessionExpiredError, error_for
+from fastzk.errors import (
+    AuthFailedError,
+    ConnectionClosedError,
+    ConnectionLoss,
+    FastzkError,
+    SessionExpiredError,
+    ThrottledOpError,
+    error_for,
+)
 
 _GET_DATA, _GET_CHILDREN, _GET_ACL = int(OpCode.GET_DATA), int(OpCode.GET_CHILDREN), int(OpCode.GET_ACL)
 _CREATE, _DELETE = int(OpCode.CREATE), int(OpCode.DELETE)
@@ -71,29 +81,37 @@ def create(client: Caller, znodes: Iterable[tuple[str, bytes, Sequence[ACL]]]) -
     """Makes plain ones, of valid path, data and ACL; gives for each the server's path, or what it has failed with."""
     ask, chroot, body, head = client._asking(), client.chroot, values.create_body, _HEAD.pack(_CREATE, 0, -1)
     groups = list(_groups([(path, body(chroot, path, data, acls)) for path, data, acls in znodes]))
-    asked = [ask(_MULTI, b"".join([head + each for _, each in group]) + _END, group[0][0], None) for group in groups]
-    return _outcomes(ask, _CREATE, groups, asked, lambda group: group, _wait)
+
+    def ask_for(group: Sequence[_Call]) -> AsyncResult[Any]:
+        return ask(_MULTI, b"".join([head + each for _, each in group]) + _END, group[0][0], None)
+
+    return _outcomes(ask, _CREATE, [(group, ask_for(group)) for group in groups], ask_for, lambda group: group, _wait)
 
 
 def _same(client: Caller, multi: int, op: int, paths: list[str], tail: bytes, most: int, wait: _Wait) -> Iterator[Any]:
     """An operation of a path, and nothing else that differs."""
     ask, chroot = client._asking(), client.chroot
     groups = [paths[start : start + most] for start in range(0, len(paths), most)]
-    asked = [ask(multi, values.multi_body(op, chroot, group, tail), group[0], None) for group in groups]
-    return _outcomes(ask, op, groups, asked, lambda group: _calls(chroot, group, tail), wait)
+
+    def ask_for(group: list[str]) -> AsyncResult[Any]:
+        return ask(multi, values.multi_body(op, chroot, group, tail), group[0], None)
+
+    asked = [(group, ask_for(group)) for group in groups]
+    return _outcomes(ask, op, asked, ask_for, lambda group: _calls(chroot, group, tail), wait)
 
 
 def _outcomes(
     ask: _Ask,
     op: int,
-    groups: Sequence[_T],
-    asked: Sequence[AsyncResult[Any]],
+    asked: Sequence[tuple[_T, AsyncResult[Any]]],
+    ask_for: Callable[[_T], AsyncResult[Any]],
     calls_of: Callable[[_T], Sequence[_Call]],
     wait: _Wait,
 ) -> Iterator[Any]:
     """Values and errors, in order."""
-    for group, together in zip(groups, asked, strict=True):
-        wait(together)
+    for group, first in asked:
+        wait(first)
+        together = patiently(_admitted, wait, ask_for, group) if isinstance(first.exception, ThrottledOpError) else first
         results = together.value
         if results is not None and _ERROR not in [kind for kind, _, _ in results]:
             yield from [value for _, _, value in results]
@@ -107,9 +125,22 @@ def _outcomes(
 
 
 def _alone(ask: _Ask, op: int, calls: Sequence[_Call], wait: _Wait) -> Iterator[Any]:
-    for result in [ask(op, body, path, None) for path, body in calls]:
-        wait(result)
+    is_overtaken = False  # one was refused by a quota, and those behind it may have failed for want of it
+    for (path, body), first in zip(calls, [ask(op, body, path, None) for path, body in calls], strict=True):
+        wait(first)
+        is_overtaken |= isinstance(first.exception, ThrottledOpError)
+        is_repeated = is_overtaken and first.exception is not None and not isinstance(first.exception, _LOST)
+        result = patiently(_admitted, wait, ask, op, body, path, None) if is_repeated else first
         yield result.value if result.exception is None else result.exception
+
+
+def _admitted(wait: _Wait, ask: _Ask, *request: object) -> AsyncResult[Any]:
+    """Asks, and waits.  Raises ThrottledOpError; other errors stay in the result."""
+    result = ask(*request)
+    wait(result)
+    if isinstance(result.exception, ThrottledOpError):
+        raise result.exception
+    return result
 
 
 def _calls(chroot: str, paths: Iterable[str], tail: bytes) -> list[_Call]:

@@ -10,16 +10,17 @@ Rule: a page is asked for while the one before is being used.
 Rule: a server that knows no pages tells the whole list as one."""
 
 import struct
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Self
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
+from fastzk.client.patience import patiently
 from fastzk.client.results import AsyncResult
 from fastzk.client.watches import WatchFunction, WatchKind
 from fastzk.data import ZnodeStat
 from fastzk.defs import OpCode
-from fastzk.errors import FastzkError, NoNodeError
+from fastzk.errors import FastzkError, NoNodeError, ThrottledOpError
 
 if TYPE_CHECKING:
     from fastzk.client.aio_calls import AsyncCalls
@@ -43,6 +44,7 @@ class Pages:
         self._first: ZnodeStat | None = None
         self._last_names: set[str] = set()
         self.stat: ZnodeStat | None = None  # as of the last page
+        self._before = _END  # of the page that is asked for
         self.asked: AsyncResult[_Page] | None = self._ask(_END, watch)  # None: there are no more
 
     def __iter__(self) -> Self:
@@ -55,11 +57,21 @@ class Pages:
         self.asked.get(timeout=self.timeout)
         return self.take()
 
+    def patiently(self) -> Iterator[Sequence[str]]:
+        """The pages of a list that nobody watches; one that a quota of requests refuses is asked for again."""
+        while self.asked is not None:
+            yield patiently(self._next_or_again)
+
+    def _next_or_again(self) -> Sequence[str]:
+        if self.asked is not None and isinstance(self.asked.exception, ThrottledOpError):
+            self.asked = self._ask(self._before)
+        return next(self)
+
     def take(self) -> Sequence[str]:
         """The names in the page that was asked for, which is there.  Raises what the read has failed with."""
         assert self.asked is not None
         names, stat, before = self.asked.get_nowait()
-        self.asked = self._ask(before) if before else None
+        self._before, self.asked = before, self._ask(before) if before else None
         if self._first is None:
             self._first = stat
         elif stat.czxid != self._first.czxid:

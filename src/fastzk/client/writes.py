@@ -248,9 +248,9 @@ class Writes(Caller):
         is_root = self._full(path) == "/"
         above = path.rstrip("/")
         part: list[str] = []
-        pages = Pages(self, path, timeout=timeout)
-        names = (each for each in chain.from_iterable(pages) if not is_root or each != "zookeeper")
         with suppress(NoNodeError):
+            pages = Pages(self, path, timeout=timeout).patiently()
+            names = (each for each in chain.from_iterable(pages) if not is_root or each != "zookeeper")
             while len(part := [f"{above}/{name}" for name in islice(names, _CHILDREN)]) == _CHILDREN:
                 self._delete_trees([], part, wait)
         self._delete_trees([] if is_root else [path], part, wait)
@@ -264,7 +264,7 @@ class Writes(Caller):
                 if not isinstance(names, FastzkError):
                     yield from [f"{parent}/{name}" for name in names]
                 elif isinstance(names, AnswerLostError):
-                    yield from [f"{parent}/{name}" for page in Pages(self, parent) for name in page]
+                    yield from [f"{parent}/{name}" for page in Pages(self, parent).patiently() for name in page]
                 elif not isinstance(names, NoNodeError):
                     raise names
 
