@@ -229,8 +229,8 @@ def test_what_is_changed_in_place_counts_whatever_is_returned(clients: Clients) 
     config.update(n=1, db="db1")
     with pytest.warns(RuntimeWarning, match="lacks some of the names"):
         assert config.update(count).values == {"n": 2, "db": "db1"}
-    with pytest.warns(RuntimeWarning, match="says otherwise"):
-        assert config.update(lambda values: (dict(values), values.update(n=3))[0]).values == {"n": 3, "db": "db1"}
+    assert config.update(lambda values: (dict(values), values.update(n=3))[0]).values == {"n": 3, "db": "db1"}
+    assert config.update(lambda values: {**values, "host": values.pop("db")}).values == {"n": 3, "host": "db1"}
 
 
 def test_no_name_is_lost_by_what_a_function_returns(clients: Clients) -> None:

@@ -42,7 +42,6 @@ from fastzk.recipes.znodes import checked_client
 
 _NOTHING: Mapping[str, Any] = {}
 _MISSING = object()
-_IN_PLACE = "the function has changed the values in place, and the mapping that it has returned says otherwise: that is not taken"
 _PART = "the function has returned a mapping that lacks some of the names: it is not taken; remove them in place, by values.pop()"
 _ENTRY = re.compile("[0-9]{10}")  # other children are not of the history
 
@@ -82,12 +81,10 @@ def _changed_by(change: Callable[[dict[str, Any]], object], before: dict[str, An
     made = change(values)
     if not isinstance(made, Mapping) or any(made is each for each in (*own, *_mappings_in(values))):
         return values, ""  # `lambda values: values.pop("db")` gives what it removes
-    changed = [name for name in {*before, *values} if before.get(name, _MISSING) != values.get(name, _MISSING)]
-    if any(made.get(name, _MISSING) != values.get(name, _MISSING) for name in changed):
-        return values, _IN_PLACE
     if not all(name in made for name in values):
         return values, _PART  # `values.pop("gone", {"port": 1})` gives its default
-    return dict(made), ""
+    changed = {name: value for name, value in values.items() if before.get(name, _MISSING) != value}
+    return {name: value for name, value in made.items() if name in values or name not in before} | changed, ""
 
 
 def _encoded(values: Mapping[str, Any]) -> bytes:
@@ -176,8 +173,8 @@ class Configuration:
         """Changes some values, given as for dict.update(), and gives what is there then.
 
         change: may also be a function that changes the values in place, or returns a new mapping that has all their names: none
-        is removed that way.  It is called again with newer ones when somebody was faster: it must do nothing else.  What it
-        raises is raised, and nothing is changed.
+        is removed that way, and what it has done in place counts more.  It is called again with newer ones when somebody was
+        faster: it must do nothing else.  What it raises is raised, and nothing is changed.
         Raises as write() does, but for BadVersionError; TypeError for an async function."""
         if not callable(change):
             some = dict(change, **values)
