@@ -19,7 +19,7 @@ from kazoo.security import CREATOR_ALL_ACL, make_acl
 from fastzk.defs import OpCode
 from fastzk.node.security.credentials import digest_of
 from fastzk.testing.ensemble import SERVE_S_MAX, Ensemble, Node, monitored, wait_for
-from fastzk.wire.records import Create, GetChildren, encode_request
+from fastzk.wire.records import Create, GetChildren, Multi, encode_request
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -172,8 +172,9 @@ def test_what_is_under_way_when_a_node_is_stopped_is_in_it(disk: Path, tmp_path:
                 for pid in others:
                     os.kill(pid, signal.SIGSTOP)
                 before = int(monitored(node.zk)["zk_outstanding_requests"])
-                client.send(Create("/last", b"", [make_acl("world", "anyone", all=True)], 0))
-                wait_for(lambda: int(monitored(node.zk)["zk_outstanding_requests"]) > before, SERVE_S_MAX, "it to be taken")
+                last = Create("/last", b"", [make_acl("world", "anyone", all=True)], 0)
+                client.send(last, Multi((last._replace(path="/in-multi"),)))
+                wait_for(lambda: int(monitored(node.zk)["zk_outstanding_requests"]) > before + 1, SERVE_S_MAX, "both to be taken")
                 stopped = pool.submit(node.stop)
                 assert client.receive_end() == []
                 if not is_answered:
@@ -182,8 +183,8 @@ def test_what_is_under_way_when_a_node_is_stopped_is_in_it(disk: Path, tmp_path:
                 for pid in others:
                     os.kill(pid, signal.SIGCONT)
             assert stopped.result() == 0
-    told = re.findall(r"operation=create\tznode=/last\tznode_type=persistent\tresult=(\w+)", path.read_text())
-    assert told == ["success" if is_answered else "invoked"]
+    told = re.findall(r"operation=create\tznode=(\S+)\tznode_type=persistent\tresult=(\w+)", path.read_text())
+    assert told == [(each, "success" if is_answered else "invoked") for each in ("/last", "/in-multi")]
 
 
 def test_ephemerals_of_an_expired_session_are_in_it_though_nobody_has_watched_for_seconds(disk: Path, tmp_path: Path) -> None:

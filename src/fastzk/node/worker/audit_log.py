@@ -20,6 +20,7 @@ import re
 import struct
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
@@ -169,8 +170,7 @@ class Auditor:
     def last_lines(self, wall_ms: int) -> Iterator[str]:
         """Of the writes that are under way."""
         for session_id, who, op, request in self._under_way():
-            line = self._line_of(session_id, who, "invoked", _tried(op, request))
-            yield from _stamped(wall_ms, [(True, line)])
+            yield from _stamped(wall_ms, [(True, self._line_of(session_id, who, "invoked", told)) for told in _tried(op, request)])
 
     def _hear_writes(self, passed: bytes, at: int, end: int) -> None:
         while at < end:
@@ -253,9 +253,12 @@ class AuditLog:
         self._file.try_write(list(self._auditor.last_lines(time.time_ns() // 1_000_000)))
 
 
-def _tried(op: int, request: bytes) -> dict[str, str]:
-    """What is known of a write without its answer: as much as of one that has failed."""
-    return next(_told(op, request, ErrorCode.CONNECTION_LOSS, b""))[1]
+def _tried(op: int, request: bytes) -> list[dict[str, str]]:
+    """What is known of a write without its answer: as much as of one that has failed, and of a multi its operations."""
+    if op == OpCode.MULTI:
+        with suppress(RecordError):
+            return [_change(each.op, each, None) for each in operations_in(request) if each.op in _OPERATIONS]
+    return [told for _, told in _told(op, request, ErrorCode.CONNECTION_LOSS, b"")]
 
 
 def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bool, dict[str, str]]]:
@@ -274,7 +277,7 @@ def _told(op: int, request: bytes, err: int, answer: bytes) -> Iterator[tuple[bo
         elif err or any(each.op == OpCode.ERROR for each in answered):
             yield False, {"operation": operation}
         else:
-            for each, result in zip(operations_in(request, len(answered)), answered, strict=True):
+            for result, each in zip(answered, operations_in(request), strict=False):
                 if each.op in _OPERATIONS:
                     yield True, _change(each.op, each, result.value)
     except RecordError:

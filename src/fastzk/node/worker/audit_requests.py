@@ -4,6 +4,7 @@ Null is the empty text, which kazoo sends so; what is no UTF-8 is replaced; byte
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 from fastzk.wire.jute import ANY_TEXT, BOOL, INT, STRING, RecordError, decode_fields
@@ -19,11 +20,12 @@ def request_in(op: int, body: bytes, at: int = 0) -> tuple[Any, int]:
     return record(*values), at
 
 
-def operations_in(body: bytes, count: int) -> list[Any]:
-    """Those of a multi that has so many results.  Raises RecordError."""
-    operations, at = [], 0
-    for _ in range(count):
-        (op, _, _), at = decode_fields((INT, BOOL, INT), body, at)
+def operations_in(body: bytes) -> Iterator[Any]:
+    """Those of a multi.  Raises RecordError."""
+    at = 0
+    while True:
+        (op, is_end, _), at = decode_fields((INT, BOOL, INT), body, at)
+        if is_end:
+            return
         operation, at = request_in(op, body, at)
-        operations.append(operation)
-    return operations
+        yield operation
