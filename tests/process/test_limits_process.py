@@ -7,6 +7,7 @@ import socket
 from pathlib import Path
 
 import pytest
+from kazoo.security import make_acl
 
 from fastzk import Client
 from fastzk.client import many
@@ -164,6 +165,23 @@ def test_a_quota_of_requests_slows_down_who_changes_or_deletes_a_whole_tree(tmp_
         assert client.get_children("/") == ["zookeeper"]
 
 
+def test_a_quota_of_requests_leaves_no_copy_half_done(tmp_path: Path) -> None:
+    closed = [make_acl("ip", "127.0.0.1", all=True), make_acl("digest", "bo:hash", read=True)]
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        at = (tmp_path, "-s", ensemble.node(1).native_host)
+        for number in range(20):
+            client.create(f"/a/{number}", b"new", closed, makepath=True)
+            client.create(f"/b/c/{number + 5}", b"old", makepath=True)
+        client.set_acls("/a", OPEN)
+        fastzk(*at, "setquota", "ip:127.0.0.1", "-r", "40")
+        fastzk(*at, "mirror", "/a", "/b/c", "--once", "--delete")
+        fastzk(*at, "setquota", "ip:127.0.0.1", "-r", "3")
+        fastzk(*at, "cp", "/a/0", "/b/d/e/f/g")
+        fastzk(*at, "delquota", "ip:127.0.0.1")
+        assert fastzk(*at, "export", "/b/c").stdout == fastzk(*at, "export", "/a").stdout
+        assert client.get("/b/d/e/f/g")[0] == b"new"
+
+
 def test_groups_and_pages_that_a_quota_of_requests_refuses_are_asked_for_again(tmp_path: Path) -> None:
     with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
         client.create("/a")
@@ -182,6 +200,7 @@ def test_who_has_limited_himself_can_see_raise_and_lift_it(tmp_path: Path) -> No
         at = (tmp_path, "-s", ensemble.node(1).native_host)
         for limit in ("1", "2"):
             fastzk(*at, "setquota", "ip:127.0.0.1", "-r", limit)
+        fastzk(*at, "setquota", "ip:127.0.0.2", "-r", "9")
         assert fastzk(*at, "listquota", "ip:127.0.0.1").stdout.split()[-1] == "2"
         fastzk(*at, "delquota", "ip:127.0.0.1")
         assert "has no quota" in fastzk(*at, "listquota", "ip:127.0.0.1", code=1).stderr

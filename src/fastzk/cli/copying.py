@@ -4,7 +4,7 @@ Ephemeral znodes belong to somebody's session, so they are not copied; nor is /z
 znodes with a time to live become plain ones: what removes them where they come from does not know of the copy.  Nor can a client
 say with which number a znode's sequential children go on: tell_numbers() warns where that matters.
 
-Rule: requests go out many at a time, parents first; servers do them in that order.
+Rule: requests go out many at a time, parents first; servers do them in that order.  What a quota refuses is asked for again.
 Rule: what an ACL closes is at no time open to others, neither the new data nor that from before.  A znode is made with its ACL in
 one step.  To change both of one that is there takes three, and before each of them all answers to the one before have come:
 
@@ -27,11 +27,12 @@ from fastzk import paths
 from fastzk.cli.walking import LISTINGS_MAX, listed, paths_in
 from fastzk.client import many
 from fastzk.client.client import Client
+from fastzk.client.patience import admitted, all_admitted, patiently
 from fastzk.client.results import AsyncResult
 from fastzk.client.values import checked_path
 from fastzk.data import ACL, OPEN_ACL_UNSAFE, Id, ZnodeStat
 from fastzk.defs import Perms
-from fastzk.errors import FastzkError, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError
+from fastzk.errors import FastzkError, NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, ThrottledOpError
 
 _KEPT_BY_SERVERS = "/zookeeper"
 # An ephemeralOwner that is no session: of a container, and (its first byte) of what has a time to live.
@@ -98,11 +99,23 @@ def batches(items: Iterable[Any]) -> Iterator[list[Any]]:
         yield part
 
 
+def make_path(client: Client, path: str) -> None:
+    """As ensure_path(), which asks for more at once than a low quota of requests allows."""
+    try:
+        client.ensure_path(path)
+    except ThrottledOpError:
+        if patiently(client.exists, path) is None:
+            if path != "/":
+                make_path(client, paths.parent_of(path))
+            with suppress(NodeExistsError):
+                patiently(client.create, path)
+
+
 def copy(client: Client, top: str, parts: Iterable[Sequence[Copied]], is_mirror: bool = False) -> Changes:
     """Puts one part after the other, as put() does; nobody waits for one of them before the next is asked for, if all is new."""
-    client.ensure_path(paths.parent_of(top))
+    make_path(client, paths.parent_of(top))
     try:
-        is_new = client.exists(top) is None
+        is_new = patiently(client.exists, top) is None
     except NoAuthError:
         is_new = False  # who may not read it may write it, perhaps
     changes = Changes()
@@ -155,8 +168,8 @@ def put(client: Client, top: str, znodes: Sequence[Copied], is_mirror: bool = Fa
     opening: list[tuple[str, list[ACL]]] = []
     for each, path, data, acl in zip(znodes, wanted, many.get(client, wanted), many.get_acls(client, wanted), strict=True):
         try:
-            now = acl.get()[0]
-            if each.data is not None and each.data != _seen(data):
+            now = admitted(acl, client.get_acls_async, path).get()[0]
+            if each.data is not None and each.data != _seen(admitted(data, client.get_async, path)):
                 writing.append((path, each.data))
             later = each.acl if each.acl is None or is_mirror or each.data is None else _beside_data(each.acl, now)
             if later is not None and later != now:
@@ -165,11 +178,11 @@ def put(client: Client, top: str, znodes: Sequence[Copied], is_mirror: bool = Fa
                     closing.append((path, between))
         except NoNodeError:
             missing.append(each)
-    _wait([client.set_acls_async(path, entries) for path, entries in closing])
+    _check(all_admitted(client.set_acls_async, closing))
     making = _Making(client, top, missing)
-    _wait([client.set_async(path, value) for path, value in writing])
+    _check(all_admitted(client.set_async, writing))
     made = making.finish(is_mirror)
-    _wait([client.set_acls_async(path, entries) for path, entries in opening])
+    _check(all_admitted(client.set_acls_async, opening))
     changes = Changes(changed=list(dict.fromkeys(path for path, _ in [*writing, *opening])))
     changes.add(made)
     return changes
@@ -179,7 +192,7 @@ def tell_numbers(client: Client, changes: Changes) -> bool:
     """Warns of copies whose next sequential child would not come behind those that were copied; whether there are any."""
     behind = []
     for part in batches(changes.numbers):
-        for parent, asked in [(each, client.exists_async(each)) for each in part]:
+        for parent, asked in stats_of(client, part):
             with suppress(NoAuthError):  # who may not read it cannot know
                 # cversion counts children that came and that went, and the next number those that came.
                 if (stat := asked.get()) and (stat.cversion + stat.numChildren) // 2 <= changes.numbers[parent]:
@@ -210,8 +223,7 @@ def drop_each(client: Client, doomed: Iterable[str]) -> Changes:
     """The same of znodes alone, children first."""
     changes = Changes()
     for part in batches(doomed):
-        stats = [(path, client.exists_async(path)) for path in part]
-        plain = [path for path, stat in stats if (found := stat.get()) is not None and not is_ephemeral(found)]
+        plain = [path for path, stat in stats_of(client, part) if (found := stat.get()) is not None and not is_ephemeral(found)]
         deleted = []
         for path, error in zip(plain, many.delete(client, plain), strict=True):
             if error is None:
@@ -220,6 +232,11 @@ def drop_each(client: Client, doomed: Iterable[str]) -> Changes:
                 raise error
         changes.add(Changes(deleted=deleted))
     return changes
+
+
+def stats_of(client: Client, wanted: Sequence[str]) -> Iterator[tuple[str, AsyncResult[ZnodeStat | None]]]:
+    """Each path, with what exists() says of it."""
+    return zip(wanted, all_admitted(client.exists_async, [(path,) for path in wanted]), strict=True)
 
 
 def is_ephemeral(stat: ZnodeStat) -> bool:
@@ -276,6 +293,6 @@ def _between(now: list[ACL], later: list[ACL]) -> list[ACL]:
     return [entry for entry in kept if entry.perms] or later
 
 
-def _wait(results: Iterable[AsyncResult[Any]]) -> None:
+def _check(results: Iterable[AsyncResult[Any]]) -> None:
     for result in results:
         result.get()

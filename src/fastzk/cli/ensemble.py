@@ -9,7 +9,7 @@ How many requests may come stands there, too (requestsPerSecond, requestsUnderWa
 of /zookeeper/clients/SCHEME:ID.
 
 Rule: of two quotas one is never within the other: only one of them would count.
-Rule: who has a quota of requests himself can still see, raise and remove it."""
+Rule: who has a quota of requests himself is slowed down here, and can still raise and remove it."""
 
 import re
 import sys
@@ -21,6 +21,7 @@ import click
 
 from fastzk import paths
 from fastzk.cli.connection import WHO_RULES, Connection, filled, pass_connection
+from fastzk.cli.copying import make_path
 from fastzk.cli.texts import is_valid_id, json_of_stat, text_of_stat
 from fastzk.cli.walking import below
 from fastzk.cli.znodes import STAT_OPTION, WATCH_OPTION, Watch
@@ -199,11 +200,8 @@ def setquota(connection: Connection, /, path: str, **given: int | None) -> None:
     home = _home_of(path)
     if patiently(client.exists, f"{home}/{_LIMITS}") is None:
         _check_alone(client, home.removeprefix(_QUOTAS))
-        client.ensure_path(home)
-        transaction = client.transaction()
-        transaction.create(f"{home}/{_LIMITS}", _text_of({}))
-        transaction.create(f"{home}/{_STATISTICS}", b"count=0,bytes=0")
-        _commit(transaction)
+        make_path(client, home)
+        patiently(_create_quota, client, home)
     _change_limits(client, home, changed)
 
 
@@ -382,7 +380,7 @@ def _is_client(scheme: str, name: str) -> bool:
 def _check_alone(client: Client, path: str) -> None:
     above = path
     while (above := paths.parent_of(above)) != "/":
-        if client.exists(f"{_QUOTAS}{above}/{_LIMITS}") is not None:
+        if patiently(client.exists, f"{_QUOTAS}{above}/{_LIMITS}") is not None:
             raise click.ClickException(f"{above} has a quota, which holds for {path}, too")
     try:
         lower = [paths.parent_of(each) for each in below(client, _QUOTAS + path) if each.endswith(f"/{_LIMITS}")]
@@ -397,6 +395,13 @@ def _commit(transaction: TransactionRequest) -> None:
     for result in transaction.commit():
         if isinstance(result, FastzkError) and not isinstance(result, RolledBackError):
             raise result
+
+
+def _create_quota(client: Client, home: str) -> None:
+    transaction = client.transaction()
+    transaction.create(f"{home}/{_LIMITS}", _text_of({}))
+    transaction.create(f"{home}/{_STATISTICS}", b"count=0,bytes=0")
+    _commit(transaction)
 
 
 def _delete_quota(client: Client, home: str) -> None:

@@ -33,11 +33,13 @@ from fastzk.cli.copying import (
     is_kept_by_servers,
     placed,
     put,
+    stats_of,
     tell_numbers,
 )
 from fastzk.cli.reading import look, read
 from fastzk.cli.walking import below
 from fastzk.client.client import Client
+from fastzk.client.patience import patiently
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
@@ -79,13 +81,13 @@ class Mirror:
     def level(self) -> Changes:
         """Looks at everything.  Raises click.ClickException when the source is not there."""
         self.is_level, self._sync = False, None
-        if self._source.exists(self._top) is None:
+        if patiently(self._source.exists, self._top) is None:
             raise self._gone()
-        self._target.sync("/")  # its session may be new, and at a server that lags
+        patiently(self._target.sync, "/")  # its session may be new, and at a server that lags
         seen: set[str] = set()
         changes = copy(self._target, self._copy, self._read(seen), is_mirror=True)
         if self._is_deleting:
-            if self._source.exists(self._top) is None:
+            if patiently(self._source.exists, self._top) is None:
                 raise self._gone()  # meanwhile, so what was read may be a part of it
             there = reversed(below(self._target, self._copy))
             changes.add(drop_each(self._target, (path for path in there if not (path in seen or is_kept_by_servers(path)))))
@@ -126,7 +128,7 @@ class Mirror:
         self._target.add_listener(self._on_state)
         if not self._is_polling:
             try:
-                self._source.add_watch(self._top, self._on_event, recursive=True)
+                patiently(self._source.add_watch, self._top, self._on_event, recursive=True)
             except UnimplementedError:
                 self._is_polling = True
 
@@ -151,7 +153,7 @@ class Mirror:
         if _GAP in changed:
             self.is_level = False
             return None
-        if self._top in changed and self._source.exists(self._top) is None:
+        if self._top in changed and patiently(self._source.exists, self._top) is None:
             raise self._gone()
         began = time.monotonic()
         is_synced = _SYNCED in changed
@@ -172,8 +174,7 @@ class Mirror:
 
     def _tell_kept(self, copies: Sequence[str]) -> None:
         """Warns of the first of these that is there, though its source has gone."""
-        parts = ([(each, self._target.exists_async(each)) for each in part] for part in batches(copies))
-        for path, asked in chain.from_iterable(parts):
+        for path, asked in chain.from_iterable(stats_of(self._target, part) for part in batches(copies)):
             with suppress(NoAuthError):  # then it is there
                 if asked.get() is None:
                     continue
@@ -295,9 +296,9 @@ def _are_one(one: Connection, other: Connection) -> bool:
         return False  # what is stored in a file (stored.py) is no server's, though it was
     with ExitStack() as stack:
         source, target = (_without_chroot(each, stack).client for each in (one, other))
-        target.sync("/")
-        for name in source.get_children("/"):
-            here, there = source.exists(f"/{name}"), target.exists(f"/{name}")
+        patiently(target.sync, "/")
+        for name in patiently(source.get_children, "/"):
+            here, there = patiently(source.exists, f"/{name}"), patiently(target.exists, f"/{name}")
             if here is not None and here.ctime:
                 return there is not None and (here.czxid, here.ctime) == (there.czxid, there.ctime)
     return False

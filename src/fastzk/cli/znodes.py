@@ -26,11 +26,11 @@ from fastzk.cli.texts import (
 )
 from fastzk.cli.walking import below, listing, tell_closed
 from fastzk.client.pages import Pages
-from fastzk.client.patience import patiently
+from fastzk.client.patience import all_admitted, patiently
 from fastzk.client.watches import WatchFunction
 from fastzk.data import ACL, WatchedEvent, make_digest_acl_credential
 from fastzk.defs import ANY_VERSION
-from fastzk.errors import NoNodeError, ThrottledOpError
+from fastzk.errors import NoNodeError
 
 SORTED_MAX = 100_000  # names of a list: more are not kept in memory
 STAT_OPTION = click.option("-s", "with_stat", is_flag=True, help="Tell the Stat, too.")
@@ -249,11 +249,8 @@ def set_acl(connection: Connection, path: str, acl: str, with_stat: bool, versio
     lower = below(connection.client, path) if is_recursive else []
     found = patiently(connection.client.set_acls, path, entries, version)
     for part in batches(lower):
-        for each, changed in [(each, connection.client.set_acls_async(each, entries)) for each in part]:
-            try:
-                changed.get()
-            except ThrottledOpError:
-                patiently(connection.client.set_acls, each, entries)
+        for changed in all_admitted(connection.client.set_acls_async, [(each, entries) for each in part]):
+            changed.get()
     if with_stat or connection.is_json:
         connection.say(json_of_stat(found), text_of_stat(found))
 

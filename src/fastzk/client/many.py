@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
-from fastzk.client.patience import patiently
+from fastzk.client.patience import answered, patiently
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, ZnodeStat
 from fastzk.defs import ANY_VERSION, OpCode
@@ -111,7 +111,7 @@ def _outcomes(
     """Values and errors, in order."""
     for group, first in asked:
         wait(first)
-        together = patiently(_admitted, wait, ask_for, group) if isinstance(first.exception, ThrottledOpError) else first
+        together = patiently(answered, wait, ask_for, group) if isinstance(first.exception, ThrottledOpError) else first
         results = together.value
         if results is not None and _ERROR not in [kind for kind, _, _ in results]:
             yield from [value for _, _, value in results]
@@ -130,17 +130,8 @@ def _alone(ask: _Ask, op: int, calls: Sequence[_Call], wait: _Wait) -> Iterator[
         wait(first)
         is_overtaken |= isinstance(first.exception, ThrottledOpError)
         is_repeated = is_overtaken and first.exception is not None and not isinstance(first.exception, _LOST)
-        result = patiently(_admitted, wait, ask, op, body, path, None) if is_repeated else first
+        result = patiently(answered, wait, ask, op, body, path, None) if is_repeated else first
         yield result.value if result.exception is None else result.exception
-
-
-def _admitted(wait: _Wait, ask: _Ask, *request: object) -> AsyncResult[Any]:
-    """Asks, and waits.  Raises ThrottledOpError; other errors stay in the result."""
-    result = ask(*request)
-    wait(result)
-    if isinstance(result.exception, ThrottledOpError):
-        raise result.exception
-    return result
 
 
 def _calls(chroot: str, paths: Iterable[str], tail: bytes) -> list[_Call]:

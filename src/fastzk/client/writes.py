@@ -13,6 +13,7 @@ from fastzk import paths
 from fastzk.client import many, values
 from fastzk.client.caller import Caller
 from fastzk.client.pages import Pages
+from fastzk.client.patience import patiently
 from fastzk.client.results import AsyncResult, when_all
 from fastzk.client.transaction import TransactionRequest
 from fastzk.data import ACL, ZnodeStat
@@ -223,10 +224,8 @@ class Writes(Caller):
             return self.delete_async(path, version).get(timeout=timeout)
         path = values.path_to_delete(path)
         if version != ANY_VERSION:
-            look = self.transaction()
-            look.check(path, version)
             with suppress(NoNodeError):
-                look.commit(check=True, timeout=timeout)
+                patiently(self._check_version, path, version, timeout)
         return self._delete_recursive(path, timeout)
 
     def delete_async(self, path: str, version: int = ANY_VERSION) -> AsyncResult[bool]:
@@ -234,6 +233,11 @@ class Writes(Caller):
         path = values.path_to_delete(path)
         values.check_version(version)
         return self._call(records.Delete(self._full(path), version), path, values.true_of)
+
+    def _check_version(self, path: str, version: int, timeout: float | None) -> None:
+        look = self.transaction()
+        look.check(path, version)
+        look.commit(check=True, timeout=timeout)
 
     def _delete_recursive(self, path: str, timeout: float | None) -> bool:
         """A part of the children after the other, for there may be more than memory has room for."""
