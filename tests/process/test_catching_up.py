@@ -17,6 +17,7 @@ from fastzk.limits import SNAPSHOTS_KEPT
 from fastzk.raft.settings import Limits
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
 from support.faults import HANG, Faults
+from support.first_segment import last_segment, leave_first_segment
 
 pytestmark = pytest.mark.process
 
@@ -84,13 +85,14 @@ def test_writes_go_on_while_the_log_for_a_follower_does_not_come_from_the_disk(t
     faults = {node.number: Faults(node, shim) for node in nodes.nodes}
     with nodes:
         leader, behind = nodes.leader(), nodes.followers()[0]
+        leave_first_segment(nodes)
         behind.stop()
+        lacked = last_segment(leader)
         with Client(leader.native_host) as client:
             client.create("/large")
             for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than it keeps in memory, or in a file
                 client.set("/large", VALUE)
-            oldest = min(leader.data_dir.glob("log/log.*"))
-            write_while_it_hangs(nodes, client, behind, hanging_reads(faults[leader.number], oldest))
+            write_while_it_hangs(nodes, client, behind, hanging_reads(faults[leader.number], lacked))
 
 
 def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, Client, Node]) -> None:

@@ -167,7 +167,7 @@ def test_a_damaged_log_is_named_and_kept(disk: Path) -> None:
     with Ensemble(1, disk) as ensemble:
         node = ensemble.node(1)
         assert node.stop() == 0
-        segment = next((node.data_dir / "log").iterdir())
+        segment = min((node.data_dir / "log").iterdir())
         whole = segment.read_bytes()
         damaged = bytearray(whole)
         damaged[150] ^= 1  # in the first block, which a seal behind it proves

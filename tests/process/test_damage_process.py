@@ -11,6 +11,7 @@ import pytest
 from kazoo.client import KazooClient
 
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from support.first_segment import leave_first_segment
 
 pytestmark = pytest.mark.process
 SECONDS = 30
@@ -76,6 +77,7 @@ def remove_soundness(node: Node) -> str:
 def test_a_member_whose_data_was_damaged_mends_itself(ensemble: Ensemble, damage: Callable[[Node], str]) -> None:
     node = ensemble.followers()[0]
     others = [each for each in ensemble.nodes if each is not node]
+    leave_first_segment(ensemble)
     paths = write(node, "before")
     node.kill9()
     told = damage(node)
@@ -99,6 +101,7 @@ def test_a_member_whose_data_was_damaged_mends_itself(ensemble: Ensemble, damage
 def test_the_same_damage_on_all_nodes_is_a_halt_that_names_it(tmp_path: Path) -> None:
     """Nobody could say what is lost.  Rather than go on without it the ensemble serves nobody, and each node tells why."""
     with Ensemble(3, tmp_path) as ensemble:
+        leave_first_segment(ensemble)
         write(ensemble.leader(), "kept")
         for node in ensemble.nodes:
             node.kill9()
@@ -124,6 +127,7 @@ def test_a_log_that_was_shortened_after_an_orderly_end_is_told(tmp_path: Path, e
     """It was once taken for a torn tail, and acknowledged writes were gone without a word."""
     with Ensemble(1, tmp_path) as alone:
         node = alone.node(1)
+        leave_first_segment(alone)
         write(node, "kept")
         assert node.stop() == 0
         shorten(segment(node))
@@ -132,6 +136,7 @@ def test_a_log_that_was_shortened_after_an_orderly_end_is_told(tmp_path: Path, e
         assert "ends at entry" in node.log_tail()
         assert "was committed and stored here" in node.log_tail()
     member = ensemble.followers()[0]
+    leave_first_segment(ensemble)
     paths = write(ensemble.leader(), "shortened")
     assert member.stop() == 0
     shorten(segment(member))

@@ -27,6 +27,7 @@ from fastzk.testing.ensemble import Ensemble, Node, file_system_of, free_ports, 
 from support.blocks import LOAD_ENTRIES
 from support.command import fastzk
 from support.faults import Faults
+from support.first_segment import last_segment, leave_first_segment
 from support.stored import make_directory
 
 pytestmark = pytest.mark.process
@@ -114,12 +115,13 @@ def test_a_node_alone_acknowledges_nothing_after_its_log_failed(
 ) -> None:
     ensemble, faults = one
     node = ensemble.node(1)
+    leave_first_segment(ensemble)
     writer = Writer(node, "alone")
     assert writer.write(20)
     faults.begin(call, "/log/log.", code, skip)
     began_s = time.monotonic()
     assert not writer.write(skip + 1), "a write was acknowledged that met the failure"
-    ends(node, reason, "/log/log.0000000000000001: offset ")
+    ends(node, reason, f"{last_segment(node)}: offset ")
     assert time.monotonic() - began_s < END_S_MAX + 0.5
     writer.close()
     node.start()
@@ -142,12 +144,13 @@ def test_a_member_ends_and_its_peers_go_on(
     ensemble, faults = three
     node = ensemble.leader() if who == "leader" else ensemble.followers()[0]
     others = [other for other in ensemble.nodes if other is not node]
+    leave_first_segment(ensemble)
     through, beside = Writer(node, "through"), Writer(others[0], "beside")
     assert through.write(10)
     assert beside.write(10)
     faults[node.number - 1].begin(call, "/log/log.", code)
     beside.write()  # the client's connection may be lost with the leader; what counts is what it was told
-    ends(node, reason, "/log/log.0000000000000001: offset ")
+    ends(node, reason, f"{last_segment(node)}: offset ")
     wait_for(lambda: any(other.mode() == "leader" for other in others), SECONDS, "a leader among the others")
     after = Writer(others[1], "after")
     assert after.write(10)

@@ -16,6 +16,7 @@ import pytest
 from fastzk import Client
 from fastzk.testing.ensemble import Ensemble, Node, node_command, wait_for
 from support.copies import copy_while_it_runs
+from support.first_segment import last_segment, leave_first_segment
 
 pytestmark = pytest.mark.process
 
@@ -60,21 +61,23 @@ def test_a_member_mends_its_log_and_begins_anew_from_a_snapshot(disk: Path, volu
     put_apart(node, volume)
     with ensemble, Client(other.native_host) as client:
         (volume / "notes.txt").touch()
+        leave_first_segment(ensemble)
         for name in ("first", "second"):
             client.create(f"/{name}")
         assert names(node) == {"first", "second"}
         assert node.stop() == 0
-        (segment,) = volume.glob("log.*")
+        _, segment = sorted(volume.glob("log.*"))
         segment.write_bytes(damaged := segment.read_bytes().replace(b"/first", b"/worst"))
         ensemble.restart(node)
         assert names(node) == {"first", "second"}
         assert (volume / "damaged" / f"1.{segment.name}").read_bytes() == damaged
 
         assert node.stop() == 0
+        lacked = [last_segment(each) for each in ensemble.nodes[:2]]
 
         def is_left_behind() -> bool:
             client.set("/first", bytes(300_000))
-            return not any((each.data_dir / "log" / segment.name).exists() for each in ensemble.nodes[:2])
+            return not any(map(Path.exists, lacked))
 
         wait_for(is_left_behind, SECONDS, "the others to remove what it lacks")
         client.create("/third")

@@ -96,7 +96,7 @@ def test_a_segment_is_removed_before_the_engine_has_heard_of_it(monkeypatch: pyt
 
 
 def test_a_node_that_must_read_an_emptied_segment_ends_and_gets_all_back() -> None:
-    world = Simulation(6, events=20_000, change=only("cleaned_up", 6))
+    world = Simulation(9, events=20_000, change=only("cleaned_up", 9))
     world.run()
     assert world.counts["ends: LogDamaged"]
 

@@ -167,7 +167,8 @@ class SimulatedAppender:
 
     def _is_full(self, more: int) -> bool:
         has_blocks = self._end.last_index >= self._segment
-        return has_blocks and self._place(self._offset + MARK_SIZE + more) > self._segment_bytes_max
+        is_outdated = self._may_reuse and self._file is not None and not self._file.stamp
+        return has_blocks and (is_outdated or self._place(self._offset + MARK_SIZE + more) > self._segment_bytes_max)
 
     def _write_batch(self, blocks_max: int) -> None:
         first = self._queue[0]

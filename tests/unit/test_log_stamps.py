@@ -124,6 +124,23 @@ def test_the_log_thread_goes_on_in_a_page_that_the_former_use_still_has_a_part_o
     writer.close()
 
 
+def test_a_short_segment_without_stamps_is_left_so_that_a_changed_byte_among_zeros_is_no_tear(tmp_path: Path) -> None:
+    log = SegmentLog.open(RealDisk(), str(tmp_path))
+    writer = LogWriter(log)
+    for data in (b"first", b"second", bytes(3000)):
+        writer.append([next_range(writer.queued_end.copy(), data, 1)])
+        wait_for(writer.take_done, 20, "the block to be on the disk")
+        writer.reuse_files()
+    assert log.segments == [1, 2]
+    last = Path(log.path(2))
+    unsealed = bytearray(last.read_bytes())
+    writer.close()
+    unsealed[1500] ^= 1
+    last.write_bytes(unsealed)
+    with pytest.raises(LogDamaged, match="every sector of it was written"):
+        SegmentLog.open(RealDisk(), str(tmp_path))
+
+
 def test_batches_that_are_written_in_pieces_are_read_back_from_new_files_and_from_old_ones(tmp_path: Path) -> None:
     random, log = Random(2), SegmentLog.open(RealDisk(), str(tmp_path))
     writer = LogWriter(log, segment_bytes_max=6 << 20)

@@ -80,7 +80,7 @@ cdef int tail_open(tail_t *tail, const char *directory, uint64_t segment, uint64
 cdef void tail_free(tail_t *tail) noexcept nogil
 # Another thread's: the directory may have been made anew.  An errno, or 0.
 cdef int tail_find_directory(tail_t *tail, const char *directory) noexcept nogil
-# Makes sure there is a segment with room for a block of so many bytes.
+# Makes sure there is a segment with room for a block of so many bytes, and with stamps as soon as it may have them.
 cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil
 # Writes and syncs parts[1] to parts[count], `size` bytes of blocks, after which the log ends at `end`.
 cdef int tail_append(tail_t *tail, int count, uint64_t size, const end_t *end) noexcept nogil

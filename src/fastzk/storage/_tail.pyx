@@ -168,7 +168,9 @@ cdef int tail_find_directory(tail_t *tail, const char *directory) noexcept nogil
 cdef int tail_prepare(tail_t *tail, uint64_t block_size) noexcept nogil:
     cdef bint has_blocks = tail.end.last_index >= tail.segment
     cdef bint is_full = has_blocks and tail_place(tail, tail.offset + MARK_SIZE + block_size) > tail.segment_bytes_max
-    if tail.fd >= 0 and is_full and end_file(tail) != 0:
+    # Without stamps a changed byte beside a client's zeros passes for a tear, and few writes would take months to fill the segment.
+    cdef bint is_outdated = has_blocks and tail.may_reuse and not tail.stamp
+    if tail.fd >= 0 and (is_full or is_outdated) and end_file(tail) != 0:
         return -1
     return create_segment(tail) if tail.fd < 0 else 0
 
