@@ -94,6 +94,19 @@ die()
     assert found(tmp_path) == {"a": b"a", "b": b"b", "c": b"c", "d": b"EE"}, "bytes that were synced, names that were not"
 
 
+@pytest.mark.parametrize(("steps", "ends"), [("", {b"old", b"new"}), ('os.unlink("data/a"); ', {b"old", None, b"new"})])
+def test_a_rename_replaces_a_file_in_one_step_and_a_removal_before_it_does_not(tmp_path: Path, steps: str, ends: set) -> None:
+    program = 'os.mkdir("data"); sync("."); os.fsync(put("data/a", b"old")); os.fsync(put("data/b", b"new")); sync("data"); '
+    seen = set()
+    for seed in range(12):
+        home = tmp_path / str(seed)
+        disk = LossyDisk(home / "data", home / "notes")
+        run(disk, home, f'{program}{steps}os.replace("data/b", "data/a"); die()')
+        disk.lose(Random(seed))
+        seen.add(found(home).get("a"))
+    assert seen == ends
+
+
 def test_a_data_directory_whose_name_is_not_synced_is_lost(disk: LossyDisk, tmp_path: Path) -> None:
     run(disk, tmp_path, 'os.mkdir("data"); os.fsync(put("data/a", b"a")); sync("data"); die()')
     disk.lose()

@@ -33,7 +33,7 @@
 #include <unistd.h>
 
 enum { FDS = 65536, DIRTY_MAX = 256, JOURNAL_KEPT = 1 << 18, PARTS = 1024 };
-enum { WRITE = 1, SIZE, CREATE, REMOVE, RENAME, SYNC, FAILED };
+enum { WRITE = 1, SIZE, CREATE, REMOVE, RENAME, SYNC, FAILED, REPLACED };
 enum { MAGIC = 0x59534c46 };
 
 /* lossy.py has the same layout. */
@@ -409,9 +409,9 @@ int renameat2(int from_dir, const char *from, int to_dir, const char *to, unsign
     if (!resolve(to_dir, to, new)) return syscall(SYS_renameat2, from_dir, from, to_dir, to, flags);
     if (!resolve(from_dir, from, old) || flags) die("a rename that the shim does not know");
     pthread_mutex_lock(&lock);
-    if (lstat(new, &found) == 0) { /* the one that is replaced can be had back: as if it were removed first */
+    if (lstat(new, &found) == 0) { /* the one that is replaced can be had back: together with the rename */
         shadow_name(shadow, shadows++);
-        note_name(REMOVE, new, shadow);
+        note_name(REPLACED, new, shadow);
         if (k_link(new, shadow) < 0) die(shadow);
     }
     note_name(RENAME, old, new);

@@ -30,7 +30,7 @@ from random import Random
 _SOURCE = Path(__file__).with_name("lossy.c")
 _RECORD = struct.Struct("<IIQQQQQIIQ")
 _MAGIC = 0x59534C46
-_WRITE, _SIZE, _CREATE, _REMOVE, _RENAME, _SYNC, _FAILED = range(1, 8)
+_WRITE, _SIZE, _CREATE, _REMOVE, _RENAME, _SYNC, _FAILED, _REPLACED = range(1, 9)
 SECTOR = 512
 _FIELDS = (
     *("clock_offset_ns", "is_lying", "sync_countdown", "write_countdown", "failure", "sync_delay_us"),
@@ -184,11 +184,13 @@ class LossyDisk:
         files = self._files({change.inode for change in data})
         for inode, path in files.items():
             bytes_lost += _undo_bytes(path, [change for change in data if change.inode == inode], random)
-        names = [change for change in left if change.kind in (_CREATE, _REMOVE, _RENAME)]
+        names = [change for change in left if change.kind in (_CREATE, _REMOVE, _RENAME, _REPLACED)]
         for directory in sorted({change.inode for change in names}):
             count = sum(change.inode == directory for change in names)
             kept = random.randint(0, count) if random is not None else 0
             first = [change for change in names if change.inode == directory][:kept]
+            if first and first[-1].kind == _REPLACED:  # rename(2) is one step: the name is never missing
+                first.pop()
             names = [change for change in names if change not in first]
         for change in reversed(names):
             _undo_name(change)
