@@ -48,7 +48,8 @@ def answer(address: Address, certificates: Path, name: str) -> bytes:
         return b""
 
 
-def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_key_broken", [False, True])
+def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path, is_key_broken: bool) -> None:
     for words in (["ca"], ["node", "localhost"], ["client", "ann"], ["client", "bob"], ["client", "eve"]):
         fastzk(tmp_path, "cert", *words, "--dir", str(tmp_path))
     bob, eve = (x509.load_pem_x509_certificate((tmp_path / f"client.{name}.crt").read_bytes()) for name in ("bob", "eve"))
@@ -75,10 +76,15 @@ def test_a_certificate_on_the_list_opens_no_port(tmp_path: Path) -> None:
 
         anns, bobs = connected("ann"), connected("bob")
         assert all(map(is_answered, anns + bobs))
+        if is_key_broken:
+            (tmp_path / "node.localhost.key").write_text("half a renewal")
         (tmp_path / "new").write_text(f"serial={bob.serial_number:X}\n")
         (tmp_path / "new").replace(tmp_path / "refused")
         for each in bobs:
             wait_for(lambda each=each: not is_answered(each), SECONDS, "an open connection to be ended")
         assert all(map(is_answered, anns))
         wait_for(lambda: not answer(("127.0.0.1", ports["--zk-tls"]), tmp_path, "bob"), SECONDS, "the worker to have the new list")
-        assert log.read_text().count("have changed and are in use") == 1, "one process tells of the files"
+        for name, port in ports.items():
+            assert answer(("127.0.0.1", port), tmp_path, "bob") == b"", name
+        told = "whom it has now is refused" if is_key_broken else "have changed and are in use"
+        assert log.read_text().count(told) == 1, "one process tells of the files"

@@ -226,15 +226,42 @@ def test_a_certificate_that_makes_no_sense_is_refused_with_the_reason() -> None:
         authority.read_chain(ssl.DER_cert_to_PEM_cert(bytes(damaged)).encode())
 
 
-def test_who_adds_to_a_list_that_cannot_count_hears_of_it(files: Files, told: Callable) -> None:
-    files.write("refused", "")
+def with_list(files: Files, text: str) -> CertificateFiles:
+    files.write("refused", text)
     paths = [files.directory / name for name in ("node.crt", "node.key", "ca.crt")]
     watched = CertificateFiles(TlsConfig(Address("127.0.0.1", 1), *paths, refused=files.directory / "refused"))
     watched.look(NOW)
+    return watched
+
+
+@pytest.mark.parametrize("hindrance", ["broken", "early"])
+def test_what_is_added_to_a_list_counts_while_other_new_files_do_not(files: Files, told: Callable, hindrance: str) -> None:
+    watched = with_list(files, "serial=01\n")
+    before = watched.context
+    if hindrance == "broken":
+        files.write("node.crt", "none")
+    else:
+        files.sign(begin=NOW + DAY)
+    watched.look(NOW)
     told()
-    for name, text in (("node.key", "no key"), ("refused", "serial=01\n")):
-        files.write(name, text)
+    for text, serials in (("serial=02\nserial=03\n", {1, 2, 3}), ("serial=03\n", {1, 3})):
+        files.write("refused", text)
         watched.look(NOW)
         watched.look(NOW)
-        ((level, said),) = told()
-        assert (level, said.endswith("nor does a change of --tls-crl count")) == (logging.ERROR, True)
+        assert (watched.used.refused.serials, watched.context, watched.has_unused) == (serials, before, True)
+        assert sum("whom it has now is refused" in said for _, said in told()) == 1
+    files.sign()
+    watched.look(NOW)
+    assert (watched.used.refused.serials, watched.has_unused) == ({3}, False)
+
+
+@pytest.mark.parametrize("others", [[], ["node.key"]])
+def test_who_adds_to_a_list_that_cannot_count_hears_of_it(files: Files, told: Callable, others: list[str]) -> None:
+    watched = with_list(files, "serial=01\n")
+    told()
+    for name in [*others, "refused"]:
+        files.write(name, "nothing of use")
+    watched.look(NOW)
+    watched.look(NOW)
+    assert [level for level, said in told() if "refused, line 1: is neither" in said] == [logging.ERROR]
+    assert watched.used.refused.serials == {1}

@@ -221,7 +221,7 @@ def test_files_that_would_shut_a_node_out_change_nothing(
         assert pair.followed[1].credentials is not before
 
 
-def test_it_is_said_again_when_a_list_does_not_count_for_that(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_it_is_said_again_with_each_change_that_does_not_mend_that(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     with sealed(tmp_path) as pair:
         pair.files[1].believe(Signer())
         pair.look()
@@ -279,6 +279,21 @@ def test_a_connection_that_has_carried_much_is_replaced(tmp_path: Path, monkeypa
         assert [parts[0] for _, parts in pair.receive(pair.two, 50)] == [b"%d" % number for number in range(50)]
         assert (pair.one.take_lost(), pair.two.take_holes()) == ([], [])
     assert len(shaken) >= 5
+
+
+def test_a_list_cuts_a_node_off_though_other_new_files_cannot_be_used(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    stolen = SIGNER.sign("127.0.0.1", name="stolen")
+    with sealed(tmp_path, two=stolen) as pair:
+        pair.speak()
+        for files in pair.files.values():
+            files.key.write_text("half a renewal")
+        pair.files[1].refuse(stolen)
+        pair.look()
+        pair.until(lambda: "node 2 is refused from now on: certificate revoked (--tls-crl)" in caplog.text)
+        pair.until(lambda: "certificate revoked (--tls-crl): that of 'CN=stolen'" in caplog.text)  # in a new handshake
+        pair.files[2].refuse(stolen)
+        pair.look()
+        assert [pair.followed[each].credentials.is_called_back for each in (1, 2)] == [False, True]
 
 
 def test_who_is_called_back_or_expires_is_cut_off(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

@@ -16,15 +16,15 @@ import re
 import ssl
 import threading
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import lru_cache
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from fastzk.config import NodeConfig, TlsConfig
 from fastzk.node.security.certificate_faults import Fault, key_faults, why_no_tls
 from fastzk.node.security.certificates import host_names, is_for_servers, subject_name, validity
-from fastzk.node.security.refused_certificates import WHY_REFUSED
+from fastzk.node.security.refused_certificates import WHY_REFUSED, Refused
 from fastzk.node.security.tls_context import CertificateFiles, Loaded, make_context, read_certificates
 
 RELOAD_S = 1.0
@@ -105,6 +105,10 @@ class PeerCredentials(Loaded):
         """The authorities, and what is refused all the same."""
         return frozenset(each.der for each in self.authorities), self.refused
 
+    def refusing(self, refused: Refused) -> Self:
+        """As Loaded's."""
+        return replace(Loaded.refusing(self, refused), is_called_back=refused.has(self.chain[0].der))
+
     def why_over(self, certificate: bytes, wall_s: float) -> str:
         """Why a certificate that was good is so no more; "" when it still is."""
         try:
@@ -163,7 +167,8 @@ class PeerCertificates:
         called, caller = make_context(tls), make_context(tls, is_server=False)
         called.num_tickets = 0  # who comes again shows a certificate again
         chain, authorities, refused = read_certificates(tls)
-        for context in (called, caller):
+        both = called, caller
+        for context in both:
             context.minimum_version = ssl.TLSVersion.TLSv1_3
             context.sslobject_class = refused.session_class()
         faults = key_faults(tls) if self._tells else []
@@ -172,4 +177,6 @@ class PeerCertificates:
             faults.append(Fault(level, f"{chain[0].where}: other nodes {what} refuse this one: {why}"))
         is_called_back = why.startswith(WHY_REFUSED)
         shut_out = "" if is_called_back else why  # a list counts, whomever it has
-        return PeerCredentials(called, chain, authorities, faults, refused, shut_out, caller=caller, is_called_back=is_called_back)
+        return PeerCredentials(
+            called, chain, authorities, faults, refused, shut_out, refusers=both, caller=caller, is_called_back=is_called_back
+        )

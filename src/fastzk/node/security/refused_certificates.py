@@ -16,7 +16,7 @@ import re
 import ssl
 from collections import OrderedDict
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import lru_cache
 from hashlib import sha256
@@ -97,6 +97,10 @@ class Refused:
         issuer, serial = issuer_and_serial(certificate)
         above = _above.get(sha256(certificate).digest(), ())
         return serial in self.serials or not self.signed.isdisjoint([(issuer, serial), *above])
+
+    def joined(self, other: Refused) -> Refused:
+        """These, and those of an earlier state of the file."""
+        return replace(self, serials=self.serials | other.serials, signed=self.signed | other.signed)
 
     def refusal(self, certificate: bytes) -> ssl.SSLCertVerificationError:
         """What to raise for one that it has: that says whose it is.  Raises ValueError when it makes no sense."""

@@ -2,8 +2,9 @@
 
 Rules: TLS 1.2 and newer.  Files that cannot be used are one clear error: at the start it ends the node, later it is logged and the
 context that was in use stays.  So it does while new ones are not valid and it is, or would shut the node out of its ensemble,
-or lack their signers.  What else is wrong with them the log tells at the start, when it comes about, and once a day
-(certificate_faults.py).  A key's password stands in a file, since there is nobody to ask."""
+or lack their signers; but what is added to the list of refused certificates counts meanwhile.  What else is wrong with them the log
+tells at the start, when it comes about, and once a day (certificate_faults.py).  A key's password stands in a file, since there is
+nobody to ask."""
 
 from __future__ import annotations
 
@@ -14,9 +15,10 @@ import re
 import ssl
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
+from typing import Self
 
 from fastzk.config import ConfigError, TlsConfig
 from fastzk.node.security.certificate_faults import Dated, Fault, lasting_faults, why_refused
@@ -43,6 +45,8 @@ _MISMATCHES = ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIG
 
 _DAMAGED = "what stands between BEGIN and END is damaged"
 
+_Mark = tuple[int, int, int] | None  # what tells one state of a file from another; None: it is not there
+
 logger = logging.getLogger("fastzk.tls")
 
 
@@ -57,6 +61,13 @@ class Loaded:
     refused: Refused
     shut_out: str = ""  # why other nodes with the same authorities would refuse this one
     is_believed: bool = True  # by clients that know the same authorities
+    refusers: tuple[ssl.SSLContext, ...] = ()  # the contexts that look at `refused` when hands are shaken
+
+    def refusing(self, refused: Refused) -> Self:
+        """The same with another list, by which its contexts go from now on."""
+        for context in self.refusers:
+            context.sslobject_class = refused.session_class()
+        return replace(self, refused=refused)
 
     def lacks_signers(self, before: Loaded) -> bool:
         """Whether clients would refuse it, since it was renewed without the certificates that stood behind it."""
@@ -82,6 +93,8 @@ class CertificateFiles:
         self._paths = [path for path in paths if path is not None]
         self._seen = self._failed = self._marks()  # when they were read last, and when that has failed last
         self.used = self._read(tls)
+        self._refused = self.used.refused  # as it came with the files in use
+        self._list_seen: _Mark = None  # when the list was last read without them
         self._next: Loaded | None = None  # newer, and not valid yet or any more
         self._told: list[Fault] = []
         # Until the next of the certificates expires, as of the last look(); 0 from its last day on.
@@ -98,9 +111,12 @@ class CertificateFiles:
         unusable = self._read_changed()
         if self._next is not None and self._is_no_worse(self._next, now):
             self.used, self._next = self._next, None
+            self._refused, self._list_seen = self.used.refused, None
             if self._tells:
                 logger.info("the certificates have changed and are in use for new connections")
         self.has_unused = bool(unusable) or self._next is not None
+        if self.has_unused and self._tls.refused is not None:
+            unusable += self._read_list(self._tls.refused, unusable)
         chain, authorities = self.used.chain, self.used.authorities
         alive = [each for each in authorities if each.days_left(now) >= 0] or authorities
         self.days_left = max(0, min(each.days_left(now) for each in (*chain, *alive)))
@@ -133,14 +149,34 @@ class CertificateFiles:
         try:
             self._next = self._read(self._tls)
         except ConfigError as error:
-            text = f"the certificates have changed and cannot be used, those from before stay in use: {error}"
-            fault = Fault(logging.ERROR, text + ("; nor does a change of --tls-crl count" if self._tls.refused else ""))
+            fault = Fault(
+                logging.ERROR, f"the certificates have changed and cannot be used, those from before stay in use: {error}"
+            )
             if marks != self._failed:
                 self._failed, self._told = marks, [each for each in self._told if each != fault]
             return [fault]
         self._seen = marks
-        # Again with each change: who adds to the list of what is refused must hear that it does not count.
+        # Again with each change: who has tried to mend it must hear that he has not.
         self._told = [fault for fault in self._told if fault not in self._shutting_out()]
+        return []
+
+    def _read_list(self, path: Path, told: list[Fault]) -> list[Fault]:
+        """Refuses whom the list has by now, beside files that are not in use.
+
+        Whom it has no more stays refused: his authority may be one that only those files do without."""
+        mark = _mark(path)
+        if mark is not None and mark == self._list_seen:
+            return []
+        try:
+            refused = read_refused(path).joined(self._refused)
+        except ConfigError as error:
+            is_told = any(fault.text.endswith(str(error)) for fault in told)
+            return [] if is_told else [Fault(logging.ERROR, f"a change of the list does not count: {error}")]
+        self._list_seen = mark
+        if refused != self.used.refused:
+            self.used = self.used.refusing(refused)
+            if self._tells:
+                logger.info("%s: whom it has now is refused, though the other new files are not in use", refused.where)
         return []
 
     def _unused(self, now: datetime) -> list[Fault]:
@@ -157,7 +193,7 @@ class CertificateFiles:
                 logger.log(fault.level, "%s", fault.text)
         self._told = faults
 
-    def _marks(self) -> list[tuple[int, int, int] | None]:
+    def _marks(self) -> list[_Mark]:
         """What tells one state of the files from another."""
         return [_mark(path) for path in self._paths]
 
@@ -170,7 +206,7 @@ def load(tls: TlsConfig) -> Loaded:
         context.sslobject_class = refused.session_class()
         unbelieved = why_refused(context, b"".join(each.der for each in authorities)) if authorities else ""
         faults = lasting_faults(tls, chain[0], unbelieved)
-        return Loaded(context, chain, authorities, list(faults), refused, is_believed=not unbelieved)
+        return Loaded(context, chain, authorities, list(faults), refused, is_believed=not unbelieved, refusers=(context,))
     except OSError as error:
         where = f"{tls.options}-cert {tls.certificate}, {tls.options}-key {tls.key}"
         raise ConfigError(f"{where}: {error.strerror or error}") from error
@@ -301,7 +337,7 @@ def held(text: str) -> Iterator[str]:
         os.close(descriptor)
 
 
-def _mark(path: Path) -> tuple[int, int, int] | None:
+def _mark(path: Path) -> _Mark:
     try:
         found = path.stat()
     except OSError:

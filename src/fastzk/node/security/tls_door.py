@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 import ssl
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from fastzk.config import TlsConfig
@@ -71,4 +72,4 @@ def _read(tls: TlsConfig) -> Loaded:
     loaded = load(tls)
     # Whoever is refused is told so by let_in(): a handshake that has ended well has no word for it.
     loaded.context.sslobject_class = noting_class()
-    return loaded
+    return replace(loaded, refusers=())
