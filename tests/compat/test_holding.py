@@ -393,3 +393,17 @@ def test_a_forked_process_holds_nothing(clients: Clients) -> None:
         assert os.waitpid(pid, 0)[1] == 0
         assert (lock.is_acquired, leases.is_acquired) == (True, True)
     share.finish()
+
+
+def test_a_forked_process_is_told_once_that_its_copy_of_a_tree_stands_still(clients: Clients) -> None:
+    clients[0].create("/tree", b"then")
+    with recipes.TreeCache(clients[0], "/tree") as tree:
+        if (pid := os.fork()) == 0:
+            status = 1
+            try:
+                with pytest.warns(RuntimeWarning, match="stays as it was when this process was forked") as told:
+                    found = tree.get_data("/tree").data, tree.get_children("/tree")
+                status = 2 * ((found, [each.filename for each in told]) != ((b"then", frozenset()), [__file__]))
+            finally:
+                os._exit(status)
+        assert os.waitpid(pid, 0)[1] == 0

@@ -16,6 +16,8 @@ Rule: the copy is changed, and listeners are called, on the client's callback th
 they were read at, so the last one is right."""
 
 import logging
+import os
+import warnings
 from collections.abc import Callable, Collection
 from enum import IntEnum
 from functools import partial
@@ -85,6 +87,7 @@ class TreeCache:
         self.path = path_or_chroot(path)  # as events have it
         self._max_depth = max_depth
         self._max_znodes = max_znodes
+        self._pid = os.getpid()  # of who keeps it, or was told that nobody does
         self._listeners: list[Listener] = []
         self._znodes: dict[str, NodeData] = {}
         self._names: dict[str, dict[str, None]] = {}  # of the children, by their parent's path
@@ -151,6 +154,10 @@ class TreeCache:
     def _check(self, path: str | None = None) -> None:
         if self._fault is not None:
             raise self._fault.with_traceback(None)
+        if os.getpid() != self._pid:  # no error: who forks to work on the tree as it was has what he needs
+            self._pid = os.getpid()
+            text = f"the copy of {self.path} stays as it was when this process was forked; make a Client and a TreeCache here"
+            warnings.warn(text, RuntimeWarning, stacklevel=3)
         if path is not None and not self._is_inside(path):
             depth = "" if self._max_depth is None else f", to a depth of {self._max_depth}"
             raise ValueError(f"{path} is not in the copy of {self.path}{depth}")
