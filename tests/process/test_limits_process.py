@@ -4,16 +4,19 @@ Method: real nodes started with the options, and plain connections."""
 
 import contextlib
 import socket
+import threading
 from pathlib import Path
 
 import pytest
 from kazoo.security import make_acl
 
 from fastzk import Client
+from fastzk.cli.mirror import Mirror
 from fastzk.client import many
 from fastzk.data import OPEN_ACL_UNSAFE
-from fastzk.errors import ThrottledOpError
+from fastzk.errors import ClientTimeoutError, ThrottledOpError
 from fastzk.limits import CONNECTIONS_PER_ADDRESS_MAX
+from fastzk.recipes import Lock
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, monitored, wait_for
 from fastzk.wire.records import Create, Exists
 from support.command import fastzk
@@ -188,11 +191,32 @@ def test_groups_and_pages_that_a_quota_of_requests_refuses_are_asked_for_again(t
         fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "/a", "-r", "20")
         wanted = [path for upper in range(5) for path in (f"/a/{upper}", *(f"/a/{upper}/{lower}" for lower in range(99)))]
         assert list(many.create(client, [(path, b"", OPEN) for path in wanted])) == wanted
-        for result in [client.exists_async("/a") for _ in range(50)]:
-            result.wait()
-        assert isinstance(result.exception, ThrottledOpError)
+        use_up(client, "/a")
         client.delete("/a", recursive=True)
         assert client.get_children("/") == ["zookeeper"]
+
+
+def use_up(client: Client, path: str) -> None:
+    """Its quota of requests, for the moment."""
+    for result in [client.exists_async(path) for _ in range(50)]:
+        result.wait()
+    assert isinstance(result.exception, ThrottledOpError)
+
+
+def test_the_holder_of_a_lock_and_a_running_mirror_wait_for_a_quota_of_requests(tmp_path: Path) -> None:
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, Client(ensemble.node(1).native_host) as client:
+        for number in range(20):
+            client.create(f"/a/{number // 5}/{number}", makepath=True)
+        mirror, lock = Mirror(client, "/a", client, "/b", is_deleting=False), Lock(client, "/lock")
+        mirror.level()
+        with lock:
+            fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "ip:127.0.0.1", "-r", "20")
+            use_up(client, "/a")
+            threading.Thread(target=mirror.follow, daemon=True).start()
+            wait_for(lambda: mirror.is_level, 10, "the mirror to know that it is level")
+            lock.as_holder().delete("/a", recursive=True)
+            fastzk(tmp_path, "-s", ensemble.node(1).native_host, "delquota", "ip:127.0.0.1")
+        assert client.exists("/a") is None
 
 
 def test_who_has_limited_himself_can_see_raise_and_lift_it(tmp_path: Path) -> None:
@@ -211,6 +235,9 @@ def test_a_quota_that_allows_no_request_ends_the_waiting(tmp_path: Path) -> None
         client.create("/a/b/c", makepath=True)
         fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "/a/b", "-r", "0")
         assert "than a quota allows" in fastzk(tmp_path, "-s", ensemble.node(1).native_host, "deleteall", "/a", code=1).stderr
+        for version in (-1, 0):
+            with pytest.raises(ClientTimeoutError):
+                client.delete("/a/b", version, recursive=True, timeout=0.1)
 
 
 def test_a_quota_of_requests_holds_at_a_node_that_hears_of_it_before_it_serves(tmp_path: Path) -> None:

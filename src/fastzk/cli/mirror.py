@@ -39,7 +39,7 @@ from fastzk.cli.copying import (
 from fastzk.cli.reading import look, read
 from fastzk.cli.walking import below
 from fastzk.client.client import Client
-from fastzk.client.patience import patiently
+from fastzk.client.patience import admitted, patiently
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
@@ -142,7 +142,7 @@ class Mirror:
         """Waits for changes and copies them; None when there may be a gap.  Raises as level()."""
         if not (self.is_level or self._is_polling or self._sync):
             self._asked_at = time.monotonic()
-            self._sync = self._source.sync_async(self._top)
+            self._sync = admitted(self._source.sync_async(self._top), self._source.sync_async, self._top)
             self._sync.rawlink(self._on_synced)
         try:
             changed = {self._news.get(timeout=POLL_S if self._is_polling else None)}

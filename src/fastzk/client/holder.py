@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.call import Call
+from fastzk.client.patience import Wait, admitted_in_order
 from fastzk.client.reads import Reads
 from fastzk.client.results import AsyncResult
 from fastzk.client.watches import WatchFunction, WatchKind
@@ -89,9 +90,8 @@ class HolderClient(Calls):
         values.check_version(version)
         return self._call(records.SetData(self._full(path), value, version), path, values.value_of)
 
-    def _delete_each(self, doomed: Sequence[str], wait: Callable[[AsyncResult[Any]], None]) -> Iterator[FastzkError | None]:
-        for removal in [self.delete_async(path) for path in doomed]:
-            wait(removal)
+    def _delete_each(self, doomed: Sequence[str], wait: Wait) -> Iterator[FastzkError | None]:
+        for removal in admitted_in_order(self.delete_async, [(path,) for path in doomed], wait):
             yield removal.exception
 
     # ---- what the calls are made of

@@ -16,19 +16,11 @@ from typing import Any, TypeVar
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
-from fastzk.client.patience import answered, patiently
+from fastzk.client.patience import LOST, Wait, admitted, admitted_in_order
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, ZnodeStat
 from fastzk.defs import ANY_VERSION, OpCode
-from fastzk.errors import (
-    AuthFailedError,
-    ConnectionClosedError,
-    ConnectionLoss,
-    FastzkError,
-    SessionExpiredError,
-    ThrottledOpError,
-    error_for,
-)
+from fastzk.errors import FastzkError, error_for
 
 _GET_DATA, _GET_CHILDREN, _GET_ACL = int(OpCode.GET_DATA), int(OpCode.GET_CHILDREN), int(OpCode.GET_ACL)
 _CREATE, _DELETE = int(OpCode.CREATE), int(OpCode.DELETE)
@@ -40,16 +32,10 @@ _END = _HEAD.pack(-1, 1, -1)
 _WRITES_MAX, _READS_MAX = 64, 16
 _GROUP_BYTES_MAX = 16 << 10  # the answer is shorter, and a server remembers none that is longer
 _FEW = 256
-_LOST = (ConnectionLoss, ConnectionClosedError, SessionExpiredError, AuthFailedError)
 
 _Ask = Callable[..., AsyncResult[Any]]
 _Call = tuple[str, bytes]  # path and body
-_Wait = Callable[[AsyncResult[Any]], object]
 _T = TypeVar("_T")
-
-
-def _wait(result: AsyncResult[Any]) -> None:
-    result.wait()
 
 
 def get(client: Caller, paths: Iterable[str]) -> list[AsyncResult[tuple[bytes, ZnodeStat]]]:
@@ -64,7 +50,7 @@ def get_acls(client: Caller, paths: Iterable[str]) -> list[AsyncResult[tuple[lis
     return [ask(_GET_ACL, body(chroot, path, None), path, finish).in_any_order() for path in _checked(client, paths)]
 
 
-def get_children(client: Caller, paths: Iterable[str], wait: _Wait = _wait) -> Iterator[Sequence[str] | FastzkError]:
+def get_children(client: Caller, paths: Iterable[str], wait: Wait = AsyncResult.wait) -> Iterator[Sequence[str] | FastzkError]:
     """Gives for each the names of its children, in no order, or why there are none.  wait: for a result; may raise."""
     asked = _checked(client, paths)
     if len(asked) < _FEW:  # each may have very many
@@ -72,7 +58,7 @@ def get_children(client: Caller, paths: Iterable[str], wait: _Wait = _wait) -> I
     return _same(client, _MULTI_READ, _GET_CHILDREN, asked, _UNWATCHED, _READS_MAX, wait)
 
 
-def delete(client: Caller, paths: Iterable[str], wait: _Wait = _wait) -> Iterator[FastzkError | None]:
+def delete(client: Caller, paths: Iterable[str], wait: Wait = AsyncResult.wait) -> Iterator[FastzkError | None]:
     """Deletes each, of whatever version; gives for each what it has failed with.  wait: for a result; may raise."""
     return _same(client, _MULTI, _DELETE, _checked(client, paths), _ANY, _WRITES_MAX, wait)
 
@@ -85,10 +71,10 @@ def create(client: Caller, znodes: Iterable[tuple[str, bytes, Sequence[ACL]]]) -
     def ask_for(group: Sequence[_Call]) -> AsyncResult[Any]:
         return ask(_MULTI, b"".join([head + each for _, each in group]) + _END, group[0][0], None)
 
-    return _outcomes(ask, _CREATE, [(group, ask_for(group)) for group in groups], ask_for, lambda group: group, _wait)
+    return _outcomes(ask, _CREATE, [(group, ask_for(group)) for group in groups], ask_for, lambda group: group, AsyncResult.wait)
 
 
-def _same(client: Caller, multi: int, op: int, paths: list[str], tail: bytes, most: int, wait: _Wait) -> Iterator[Any]:
+def _same(client: Caller, multi: int, op: int, paths: list[str], tail: bytes, most: int, wait: Wait) -> Iterator[Any]:
     """An operation of a path, and nothing else that differs."""
     ask, chroot = client._asking(), client.chroot
     groups = [paths[start : start + most] for start in range(0, len(paths), most)]
@@ -106,31 +92,25 @@ def _outcomes(
     asked: Sequence[tuple[_T, AsyncResult[Any]]],
     ask_for: Callable[[_T], AsyncResult[Any]],
     calls_of: Callable[[_T], Sequence[_Call]],
-    wait: _Wait,
+    wait: Wait,
 ) -> Iterator[Any]:
     """Values and errors, in order."""
     for group, first in asked:
-        wait(first)
-        together = patiently(answered, wait, ask_for, group) if isinstance(first.exception, ThrottledOpError) else first
+        together = admitted(first, ask_for, group, wait=wait)
         results = together.value
         if results is not None and _ERROR not in [kind for kind, _, _ in results]:
             yield from [value for _, _, value in results]
         elif results is not None and op == _GET_CHILDREN:  # of several reads each has its own error
             for (path, _), (kind, err, value) in zip(calls_of(group), results, strict=True):
                 yield error_for(err, path) if kind == _ERROR else value
-        elif op != _GET_CHILDREN and isinstance(together.exception, _LOST):
+        elif op != _GET_CHILDREN and isinstance(together.exception, LOST):
             yield from repeat(together.exception, len(calls_of(group)))  # nobody has said that anything is wrong with the group
         else:
             yield from _alone(ask, op, calls_of(group), wait)
 
 
-def _alone(ask: _Ask, op: int, calls: Sequence[_Call], wait: _Wait) -> Iterator[Any]:
-    is_overtaken = False  # one was refused by a quota, and those behind it may have failed for want of it
-    for (path, body), first in zip(calls, [ask(op, body, path, None) for path, body in calls], strict=True):
-        wait(first)
-        is_overtaken |= isinstance(first.exception, ThrottledOpError)
-        is_repeated = is_overtaken and first.exception is not None and not isinstance(first.exception, _LOST)
-        result = patiently(answered, wait, ask, op, body, path, None) if is_repeated else first
+def _alone(ask: _Ask, op: int, calls: Sequence[_Call], wait: Wait) -> Iterator[Any]:
+    for result in admitted_in_order(ask, [(op, body, path, None) for path, body in calls], wait):
         yield result.value if result.exception is None else result.exception
 
 

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Any, Self
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
-from fastzk.client.patience import patiently
+from fastzk.client.patience import Wait, admitted
 from fastzk.client.results import AsyncResult
 from fastzk.client.watches import WatchFunction, WatchKind
 from fastzk.data import ZnodeStat
 from fastzk.defs import OpCode
-from fastzk.errors import FastzkError, NoNodeError, ThrottledOpError
+from fastzk.errors import FastzkError, NoNodeError
 
 if TYPE_CHECKING:
     from fastzk.client.aio_calls import AsyncCalls
@@ -57,15 +57,11 @@ class Pages:
         self.asked.get(timeout=self.timeout)
         return self.take()
 
-    def patiently(self) -> Iterator[Sequence[str]]:
+    def patiently(self, wait: Wait) -> Iterator[Sequence[str]]:
         """The pages of a list that nobody watches; one that a quota of requests refuses is asked for again."""
         while self.asked is not None:
-            yield patiently(self._next_or_again)
-
-    def _next_or_again(self) -> Sequence[str]:
-        if self.asked is not None and isinstance(self.asked.exception, ThrottledOpError):
-            self.asked = self._ask(self._before)
-        return next(self)
+            self.asked = admitted(self.asked, self._ask, self._before, wait=wait)
+            yield self.take()
 
     def take(self) -> Sequence[str]:
         """The names in the page that was asked for, which is there.  Raises what the read has failed with."""

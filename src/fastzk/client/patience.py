@@ -3,16 +3,19 @@
 Rule: a request that a quota has refused was not done, so any can be made again."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from fastzk.client.results import AsyncResult
-from fastzk.errors import ThrottledOpError
+from fastzk.errors import AuthFailedError, ConnectionClosedError, ConnectionLoss, SessionExpiredError, ThrottledOpError
 
 # A refused request is made again so often, with such pauses: the least quota that allows any is one in a second.
 THROTTLED_TRIES, THROTTLED_PAUSE_S = 100, 0.02
+# Nobody knows whether a request was done that has failed so.
+LOST = (ConnectionLoss, ConnectionClosedError, SessionExpiredError, AuthFailedError)
 
+Wait = Callable[[AsyncResult[Any]], object]  # until a result is there; may raise
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
 
@@ -26,10 +29,19 @@ def patiently(call: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) ->
     return call(*args, **kwargs)
 
 
-def admitted(first: AsyncResult[_T], ask: Callable[..., AsyncResult[_T]], *request: object) -> AsyncResult[_T]:
+def admitted(
+    first: AsyncResult[_T], ask: Callable[..., AsyncResult[_T]], *request: object, wait: Wait = AsyncResult.wait
+) -> AsyncResult[_T]:
     """The result of ask(*request), when it has come; a later one if a quota has refused it.  Raises as patiently()."""
-    first.wait()
-    return patiently(answered, AsyncResult.wait, ask, *request) if isinstance(first.exception, ThrottledOpError) else first
+
+    def ask_again() -> AsyncResult[_T]:
+        wait(result := ask(*request))
+        if isinstance(result.exception, ThrottledOpError):
+            raise result.exception
+        return result
+
+    wait(first)
+    return patiently(ask_again) if isinstance(first.exception, ThrottledOpError) else first
 
 
 def all_admitted(ask: Callable[..., AsyncResult[_T]], requests: Sequence[tuple[object, ...]]) -> list[AsyncResult[_T]]:
@@ -38,10 +50,13 @@ def all_admitted(ask: Callable[..., AsyncResult[_T]], requests: Sequence[tuple[o
     return [admitted(first, ask, *request) for first, request in zip(asked, requests, strict=True)]
 
 
-def answered(wait: Callable[[AsyncResult[_T]], object], ask: Callable[..., AsyncResult[_T]], *request: object) -> AsyncResult[_T]:
-    """Asks once, and waits.  Raises ThrottledOpError; other errors stay in the result."""
-    result = ask(*request)
-    wait(result)
-    if isinstance(result.exception, ThrottledOpError):
-        raise result.exception
-    return result
+def admitted_in_order(
+    ask: Callable[..., AsyncResult[_T]], requests: Sequence[tuple[object, ...]], wait: Wait
+) -> Iterator[AsyncResult[_T]]:
+    """The same where one may need those before it: what fails behind one that was refused is asked for again, too."""
+    is_overtaken = False
+    for request, first in zip(requests, [ask(*request) for request in requests], strict=True):
+        wait(first)
+        is_repeated = is_overtaken and first.exception is not None and not isinstance(first.exception, LOST)
+        is_overtaken |= isinstance(first.exception, ThrottledOpError)
+        yield admitted(ask(*request) if is_repeated else first, ask, *request, wait=wait)

@@ -4,7 +4,7 @@ Rule: each has a twin _async, which gives an AsyncResult at once; the plain one 
 Rule: steps of one call that do not wait for each other leave together in one message."""
 
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import chain, islice
 from typing import Any, Literal, TypeVar, overload
@@ -13,9 +13,9 @@ from fastzk import paths
 from fastzk.client import many, values
 from fastzk.client.caller import Caller
 from fastzk.client.pages import Pages
-from fastzk.client.patience import patiently
+from fastzk.client.patience import Wait, admitted
 from fastzk.client.results import AsyncResult, when_all
-from fastzk.client.transaction import TransactionRequest
+from fastzk.client.transaction import TransactionRequest, fault_of
 from fastzk.data import ACL, ZnodeStat
 from fastzk.defs import ANY_VERSION, OpCode
 from fastzk.errors import AnswerLostError, FastzkError, NoNodeError
@@ -223,10 +223,12 @@ class Writes(Caller):
         if not recursive:
             return self.delete_async(path, version).get(timeout=timeout)
         path = values.path_to_delete(path)
+        wait = _waiting_for(timeout)
         if version != ANY_VERSION:
-            with suppress(NoNodeError):
-                patiently(self._check_version, path, version, timeout)
-        return self._delete_recursive(path, timeout)
+            fault = fault_of(admitted(self._check_async(path, version), self._check_async, path, version, wait=wait).get())
+            if fault is not None and not isinstance(fault, NoNodeError):
+                raise fault
+        return self._delete_recursive(path, wait)
 
     def delete_async(self, path: str, version: int = ANY_VERSION) -> AsyncResult[bool]:
         """As delete(), of a single znode."""
@@ -234,33 +236,25 @@ class Writes(Caller):
         values.check_version(version)
         return self._call(records.Delete(self._full(path), version), path, values.true_of)
 
-    def _check_version(self, path: str, version: int, timeout: float | None) -> None:
+    def _check_async(self, path: str, version: int) -> AsyncResult[list[Any]]:
         look = self.transaction()
         look.check(path, version)
-        look.commit(check=True, timeout=timeout)
+        return look.commit_async()
 
-    def _delete_recursive(self, path: str, timeout: float | None) -> bool:
+    def _delete_recursive(self, path: str, wait: Wait) -> bool:
         """A part of the children after the other, for there may be more than memory has room for."""
-        began = time.monotonic()
-
-        def wait(result: AsyncResult[Any]) -> None:
-            if timeout is None:
-                result.wait()
-            elif not result.wait(began + timeout - time.monotonic()):
-                raise result.late(timeout)
-
         is_root = self._full(path) == "/"
         above = path.rstrip("/")
         part: list[str] = []
         with suppress(NoNodeError):
-            pages = Pages(self, path, timeout=timeout).patiently()
+            pages = Pages(self, path).patiently(wait)
             names = (each for each in chain.from_iterable(pages) if not is_root or each != "zookeeper")
             while len(part := [f"{above}/{name}" for name in islice(names, _CHILDREN)]) == _CHILDREN:
                 self._delete_trees([], part, wait)
         self._delete_trees([] if is_root else [path], part, wait)
         return True
 
-    def _delete_trees(self, doomed: list[str], level: Sequence[str], wait: Callable[[AsyncResult[Any]], None]) -> None:
+    def _delete_trees(self, doomed: list[str], level: Sequence[str], wait: Wait) -> None:
         """Level by level down, then all in one go, the deepest first.  doomed: what stands above the level and goes last."""
 
         def lower(parents: Sequence[str]) -> Iterator[str]:
@@ -268,7 +262,7 @@ class Writes(Caller):
                 if not isinstance(names, FastzkError):
                     yield from [f"{parent}/{name}" for name in names]
                 elif isinstance(names, AnswerLostError):
-                    yield from [f"{parent}/{name}" for page in Pages(self, parent).patiently() for name in page]
+                    yield from [f"{parent}/{name}" for page in Pages(self, parent).patiently(wait) for name in page]
                 elif not isinstance(names, NoNodeError):
                     raise names
 
@@ -284,7 +278,7 @@ class Writes(Caller):
         if failed is not None:
             raise failed
 
-    def _delete_each(self, doomed: Sequence[str], wait: Callable[[AsyncResult[Any]], None]) -> Iterator[FastzkError | None]:
+    def _delete_each(self, doomed: Sequence[str], wait: Wait) -> Iterator[FastzkError | None]:
         return many.delete(self, doomed, wait)
 
     def transaction(self, check: bool = False) -> TransactionRequest:
@@ -292,3 +286,16 @@ class Writes(Caller):
 
         check: when they are not done, that is raised; otherwise only the results tell it, and `with` drops them, as kazoo does."""
         return TransactionRequest(self, check)
+
+
+def _waiting_for(timeout: float | None) -> Wait:
+    """For all results of a call that may take so long from now on."""
+    began = time.monotonic()
+
+    def wait(result: AsyncResult[Any]) -> None:
+        if timeout is None:
+            result.wait()
+        elif not result.wait(began + timeout - time.monotonic()):
+            raise result.late(timeout)
+
+    return wait
