@@ -1,12 +1,15 @@
-"""Going on after a time without any server.
+"""Going on after a time without any server, and after a quota of requests has refused one.
 
 A client whose servers are away for longer than a session lives fails each call at once: whoever asks again at once turns in
 circles.
 
-Rule: nothing is asked before there is a connection again; who still fails pauses, each time for longer."""
+Rule: nothing is asked before there is a connection again; who still fails pauses, each time for longer.
+Rule: a step that nobody waits for is taken again when a quota has refused it: there is nobody to tell."""
 
+import logging
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from random import Random
 from typing import Any
@@ -16,11 +19,30 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.client.retry import Backoff
 from fastzk.defs import ClientState, KeeperState
-from fastzk.errors import ConnectionLoss
+from fastzk.errors import ConnectionLoss, ThrottledOpError
+from fastzk.recipes.rounds import Rounds
 from fastzk.recipes.waiting import News, Steps, left_until
 
 # The client was stopped: a call says so, and does not wait.
 _OVER = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)
+PASSING = (ConnectionLoss, ThrottledOpError)
+THROTTLED_S = 1.0  # a quota saves up for so long; with shorter pauses the first request of a step takes what its second needs
+_throttled = Rounds("fastzk-throttled", THROTTLED_S)
+_told: weakref.WeakSet[Client] = weakref.WeakSet()  # the log says of these that a quota slows them down
+_log = logging.getLogger("fastzk.recipes")
+
+
+def again_after(error: BaseException, client: Client, function: Callable[[], object]) -> None:
+    """Has a function called, as by when_back(), once an error of PASSING may have passed."""
+    if not isinstance(error, ThrottledOpError):
+        when_back(client, function)
+        return
+    if client not in _told:
+        _told.add(client)
+        _log.warning("%s was asked for more often than a quota allows; what recipes keep up or give back is delayed", error)
+    paused: AsyncResult[None] = client._result(None)
+    paused.rawlink(lambda _: when_back(client, function))
+    _throttled.add(lambda: paused.complete(None, None))
 
 
 def when_back(client: Client, function: Callable[[], object]) -> None:

@@ -30,8 +30,8 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.client.transaction import fault_of
-from fastzk.errors import ConnectionLoss, NoNodeError
-from fastzk.recipes.away import when_back
+from fastzk.errors import NoNodeError
+from fastzk.recipes.away import PASSING, again_after
 from fastzk.recipes.holding import Hold, LossListener
 from fastzk.recipes.waiting import News
 from fastzk.recipes.znodes import delete_later, delete_surely
@@ -152,8 +152,8 @@ class Place:
         self._client.get_children_async(self._path, linearizable=True).rawlink(self._on_listed)
 
     def _on_listed(self, listed: AsyncResult[list[str]]) -> None:
-        if isinstance(listed.exception, ConnectionLoss):
-            when_back(self._client, self.abandon)
+        if isinstance(listed.exception, PASSING):
+            again_after(listed.exception, self._client, self.abandon)
         for name in listed.value or ():
             if name.startswith(self._name):
                 delete_later(self._client, paths.join(self._path, name))

@@ -21,19 +21,30 @@ Rule: who has the nodes add looks at the line now and then, and joins it if some
 import math
 import struct
 from collections.abc import Callable
+from contextlib import suppress
 from numbers import Integral
 from typing import Any, Generic, Self, TypeVar, cast
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.patience import patiently
 from fastzk.client.results import AsyncResult
 from fastzk.client.values import path_or_chroot
 from fastzk.data import ANYONE_ID_UNSAFE, ZnodeStat
 from fastzk.defs import Perms
-from fastzk.errors import BadArgumentsError, BadVersionError, NoAuthError, NoNodeError, SessionExpiredError, UnimplementedError
+from fastzk.errors import (
+    BadArgumentsError,
+    BadVersionError,
+    ConnectionLoss,
+    NoAuthError,
+    NoNodeError,
+    SessionExpiredError,
+    ThrottledOpError,
+    UnimplementedError,
+)
 from fastzk.recipes.contenders import Place, number_of, numbered
 from fastzk.recipes.waiting import News, Steps, wait_through
-from fastzk.recipes.znodes import check_type, checked_client, delete_later
+from fastzk.recipes.znodes import check_type, checked_client
 
 Number = TypeVar("Number", int, float)
 
@@ -104,17 +115,18 @@ class Counter(Generic[Number]):
                 continue
             place = Place(self.client, self._line, _KIND, (_KIND,), _TO_MAKE + repr(amount).encode())
             try:
-                ahead = place.enter(None)
+                before = yield from self._wait_in_line(place, place.enter(None))
             except BaseException as error:
                 if isinstance(error, NoAuthError) and not place.znode:  # the line is for others
                     before = self._write(amount)
-                    continue
-                place.abandon()
-                raise
-            try:
-                before = yield from self._wait_in_line(place, ahead)
+                elif not place.znode:
+                    place.abandon()  # it may be there all the same
+                    raise
+                elif not isinstance(error, ThrottledOpError) or (before := self._withdraw(place)) is None:
+                    raise
             finally:
-                delete_later(self.client, place.path)
+                if place.znode:
+                    place.abandon()
         after = before + amount
         self.pre_value, self.post_value = before, after
         return after  # another thread may have set post_value since
@@ -209,6 +221,16 @@ class Counter(Generic[Number]):
             why = "the session ended meanwhile, or somebody has removed its line"
             raise SessionExpiredError(f"nobody knows whether {self.path} was changed: {why}") from None
         return self._type(data[1:].decode()) if data.startswith(_MADE) else None
+
+    def _withdraw(self, place: Place) -> Number | None:
+        """Takes a change out of the line, since "refused" must mean "not made"; gives what it has found if that is too late."""
+        try:
+            with suppress(BadVersionError, NoNodeError):
+                patiently(self.client._unchecked.delete, place.path, 0)
+                return None
+            return patiently(self._made, place)
+        except ThrottledOpError as error:
+            raise ConnectionLoss(f"nobody knows whether {self.path} was changed: a quota of requests allows no look") from error
 
     def _write_all(self, place: Place) -> Number | None:
         """Makes all changes that are to be made and fit; gives what that of this place has found, None if it was not made."""

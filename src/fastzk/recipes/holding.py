@@ -9,8 +9,6 @@ Rule: what is lost stays lost, also when somebody makes a znode of the same name
 Rule: only what is held for some time is watched.  A watch and its event cost as much as taking a lock and giving it back."""
 
 import logging
-import os
-import threading
 import time
 from collections.abc import Callable
 
@@ -19,11 +17,12 @@ from fastzk.client.results import AsyncResult
 from fastzk.client.values import check_function
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import EventType
-from fastzk.errors import ConnectionLoss, FastzkError
-from fastzk.recipes.away import when_back
+from fastzk.errors import FastzkError
+from fastzk.recipes.away import PASSING, again_after
+from fastzk.recipes.rounds import Rounds
 
 _log = logging.getLogger("fastzk.recipes")
-_UNWATCHED_S = 0.2
+_unwatched = Rounds("fastzk-holds", 0.2)
 
 
 class LockLostError(FastzkError):
@@ -82,7 +81,7 @@ class Hold:
 
     def begin(self) -> None:
         """Its holder has it at hand, and will end() it whatever happens: from now on a loss is told."""
-        _beginners.add(self)
+        _unwatched.add(self.watch)
 
     @property
     def is_lost(self) -> bool:
@@ -113,8 +112,8 @@ class Hold:
     # ---- the client's callback thread
 
     def _on_found(self, found: AsyncResult[ZnodeStat | None]) -> None:
-        if isinstance(found.exception, ConnectionLoss):
-            when_back(self._client, self.watch)
+        if isinstance(found.exception, PASSING):
+            again_after(found.exception, self._client, self.watch)
         elif found.exception is not None:
             self._lose()
         elif found.value is None or found.value.czxid != self.czxid:
@@ -132,38 +131,3 @@ class Hold:
         if listener is not None:
             self._is_lost = True
             listener(self.loss())
-
-
-class _Beginners:
-    """Holds that are not watched yet, and the thread that sees to it; there is none while nobody takes anything."""
-
-    def __init__(self) -> None:
-        self.forget()
-
-    def forget(self) -> None:
-        """In a forked process: the holds are those of the one that it comes from, and so are thread and lock."""
-        self._lock = threading.Lock()
-        self._holds: list[Hold] = []
-        self._thread: threading.Thread | None = None
-
-    def add(self, hold: Hold) -> None:
-        with self._lock:
-            self._holds.append(hold)
-            if self._thread is None or not self._thread.is_alive():
-                self._thread = threading.Thread(target=self._run, name="fastzk-holds", daemon=True)
-                self._thread.start()
-
-    def _run(self) -> None:
-        while True:
-            time.sleep(_UNWATCHED_S)
-            with self._lock:
-                holds, self._holds = self._holds, []
-                if not holds:
-                    self._thread = None
-                    return
-            for hold in holds:
-                hold.watch()
-
-
-_beginners = _Beginners()
-os.register_at_fork(after_in_child=_beginners.forget)

@@ -13,8 +13,8 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import KeeperState
-from fastzk.errors import ConnectionClosedError, ConnectionLoss, FastzkError, NodeExistsError, NoNodeError, SessionExpiredError
-from fastzk.recipes.away import when_back
+from fastzk.errors import ConnectionClosedError, FastzkError, NodeExistsError, NoNodeError, SessionExpiredError, ThrottledOpError
+from fastzk.recipes.away import PASSING, again_after
 from fastzk.recipes.znodes import delete_later, delete_surely, with_parents
 
 _log = logging.getLogger("fastzk.recipes")
@@ -77,12 +77,18 @@ class Presence:
             if not self.is_wanted:
                 delete_later(self._client, self._znode)  # nobody waited for the answer
             elif created.exception is None or isinstance(created.exception, NodeExistsError):
-                self._client.exists_async(self._znode, watch=self._on_event).rawlink(self._on_watched)
+                self._watch()
             else:
                 self._enter_again(created.exception)
 
+    def _watch(self) -> None:
+        if self.is_wanted:
+            self._client.exists_async(self._znode, watch=self._on_event).rawlink(self._on_watched)
+
     def _on_watched(self, found: AsyncResult[ZnodeStat | None]) -> None:
-        if found.value is None:
+        if isinstance(found.exception, ThrottledOpError):
+            again_after(found.exception, self._client, self._watch)
+        elif found.value is None:
             self._client.remove_watch_async(self._znode, self._on_event)  # it would wait for one that may never be made again
             self._enter_again(found.exception)
 
@@ -91,8 +97,8 @@ class Presence:
             self._enter_again(None)
 
     def _enter_again(self, error: BaseException | None) -> None:
-        if isinstance(error, ConnectionLoss):
-            when_back(self._client, lambda: self._enter_again(None))
+        if isinstance(error, PASSING):
+            again_after(error, self._client, lambda: self._enter_again(None))
             return
         with self._lock:
             if (
@@ -103,7 +109,7 @@ class Presence:
                 self._enter(makepath=True).rawlink(self._on_entered_again)
 
     def _on_entered_again(self, created: AsyncResult[Any]) -> None:
-        if not isinstance(created.exception, ConnectionLoss | SessionExpiredError | NodeExistsError | NoNodeError | None):
+        if not isinstance(created.exception, (*PASSING, SessionExpiredError | NodeExistsError | NoNodeError | None)):
             _log.error("%s cannot be made again, and is given up: %r", self._znode, created.exception)
             self._is_wanted = False
         elif isinstance(created.exception, NoNodeError):  # somebody is removing its parents

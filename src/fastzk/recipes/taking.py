@@ -33,7 +33,7 @@ from fastzk.errors import (
     NoNodeError,
     SessionExpiredError,
 )
-from fastzk.recipes.away import Pauses, when_back
+from fastzk.recipes.away import PASSING, Pauses, again_after
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait
 from fastzk.recipes.znodes import delete_surely
 
@@ -175,9 +175,9 @@ class Taker:
     def release(self) -> bool:
         """Gives the item that is reserved back for others to take.  False as with consume().
 
-        Without a connection it is given back as soon as there is one."""
+        Without a connection, or beyond a quota of requests, it is given back as soon as that can be."""
         if self.client.state is not ClientState.SUSPENDED:
-            with suppress(ConnectionLoss):
+            with suppress(*PASSING):
                 return self._finish(is_done=False)
         return self.release_later()
 
@@ -205,8 +205,8 @@ class Taker:
         self.client.get_async(paths.join(self._taken, item.name), linearizable=True).rawlink(on_found)
 
     def _release_when_back(self, item: _Reserved, tried: AsyncResult[Any]) -> None:
-        if isinstance(tried.exception, ConnectionLoss):
-            when_back(self.client, partial(self._release_if_ours, item))
+        if isinstance(tried.exception, PASSING):
+            again_after(tried.exception, self.client, partial(self._release_if_ours, item))
 
     def _finish(self, is_done: bool) -> bool:
         try:

@@ -12,6 +12,7 @@ times in a moment, or while there was no connection, is told once, as it is then
 How: one persistent watch on the whole tree says where to look, and what is read there is what counts.  After each new connection
 everything is read again, since a persistent watch does not tell what it has missed.
 
+Rule: what a quota of requests refuses is asked for again, a part at a time.
 Rule: the copy is changed, and listeners are called, on the client's callback thread.  Answers come there in the order of the states
 they were read at, so the last one is right."""
 
@@ -19,8 +20,10 @@ import logging
 import os
 import warnings
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from enum import IntEnum
 from functools import partial
+from itertools import islice
 from types import TracebackType
 from typing import NamedTuple, Self, TypeVar
 
@@ -39,13 +42,16 @@ from fastzk.errors import (
     NoAuthError,
     NoNodeError,
     SessionExpiredError,
+    ThrottledOpError,
 )
+from fastzk.recipes.away import again_after
 from fastzk.recipes.waiting import News, Steps, check_may_wait, wait_through
 from fastzk.recipes.znodes import checked_client
 
 _log = logging.getLogger("fastzk.recipes")
 _ENDS = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)
 _CHANGES = (EventType.CREATED, EventType.CHANGED, EventType.DELETED)
+_AGAIN_MAX = 1000  # requests that are made again at a time
 
 
 class TreeEventType(IntEnum):
@@ -94,6 +100,8 @@ class TreeCache:
         # Of the reading of everything: answers that are still to come, and whether one was lost.
         self._awaited = 0
         self._is_torn = False
+        # What is to be asked for when a quota of requests allows it, the oldest first.
+        self._refused: dict[object, Callable[[], object]] = {}
         # Set when it is there, or cannot be.
         self._settled = News()
         # Why there is no copy: it was not started, or has ended.
@@ -112,7 +120,8 @@ class TreeCache:
             self._fault = None
             self.client.add_listener(self._on_state)
             try:
-                self._arm().get()
+                with suppress(ThrottledOpError):  # it is asked for again
+                    self._arm().get()
             except FastzkError as error:
                 self._end(error)
             yield self._settled, None
@@ -182,7 +191,9 @@ class TreeCache:
         return armed
 
     def _on_armed(self, armed: AsyncResult[bool]) -> None:
-        if armed.exception is not None:
+        if isinstance(armed.exception, ThrottledOpError):
+            self._put_off(armed.exception, self._arm)
+        elif armed.exception is not None:
             self._on_failed(armed.exception)
         else:
             self._is_torn = False
@@ -199,6 +210,12 @@ class TreeCache:
     def _look(self, path: str, is_whole: bool = False) -> None:
         """Reads a znode; all below it, too, if it is to be whole."""
         self._awaited += is_whole
+        if self._refused:  # behind those, or a znode that changes all the time would use the quota up
+            self._refused[object() if is_whole else path] = partial(self._ask_data, path, is_whole)
+        else:
+            self._ask_data(path, is_whole)
+
+    def _ask_data(self, path: str, is_whole: bool) -> None:
         self.client.get_async(path).in_any_order().rawlink(partial(self._on_data, path, is_whole))
 
     def _on_data(self, path: str, is_whole: bool, read: AsyncResult[tuple[bytes, ZnodeStat]]) -> None:
@@ -209,12 +226,18 @@ class TreeCache:
             self._put(NodeData(path, data, stat))
             if is_whole and stat.children_count and self._is_inside(paths.join(path, "child")):
                 self._awaited += 1
-                self.client.get_children_async(path).in_any_order().rawlink(partial(self._on_names, path))
+                self._ask_names(path)
             elif is_whole:
                 self._keep(path, ())
+        except ThrottledOpError as error:
+            self._put_off(error, partial(self._ask_data, path, is_whole), None if is_whole else path)
+            return
         except FastzkError as error:
             self._on_unread(path, error)
         self._count(is_whole)
+
+    def _ask_names(self, path: str) -> None:
+        self.client.get_children_async(path).in_any_order().rawlink(partial(self._on_names, path))
 
     def _on_names(self, path: str, read: AsyncResult[list[str]]) -> None:
         if self._fault is not None:
@@ -224,9 +247,25 @@ class TreeCache:
             self._keep(path, names)
             for name in names:
                 self._look(paths.join(path, name), is_whole=True)
+        except ThrottledOpError as error:
+            self._put_off(error, partial(self._ask_names, path))
+            return
         except FastzkError as error:
             self._on_unread(path, error)
         self._count(True)
+
+    def _put_off(self, error: ThrottledOpError, ask: Callable[[], object], changed: str | None = None) -> None:
+        """What a quota has refused.  changed: the znode, if only its newest data is wanted; that is asked for once."""
+        if not self._refused:
+            again_after(error, self.client, partial(self._ask_again, error))
+        self._refused[changed or object()] = ask
+
+    def _ask_again(self, error: ThrottledOpError) -> None:
+        if self._fault is None:
+            for key in list(islice(self._refused, _AGAIN_MAX)):
+                self._refused.pop(key)()
+            if self._refused:
+                again_after(error, self.client, partial(self._ask_again, error))
 
     def _on_unread(self, path: str, error: FastzkError) -> None:
         if isinstance(error, NoNodeError | NoAuthError):

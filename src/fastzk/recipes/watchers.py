@@ -23,8 +23,8 @@ from fastzk.client.results import AsyncResult
 from fastzk.client.values import check_function
 from fastzk.data import WatchedEvent
 from fastzk.defs import KeeperState
-from fastzk.errors import AnswerLostError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
-from fastzk.recipes.away import when_back
+from fastzk.errors import AnswerLostError, ConnectionClosedError, NoNodeError, SessionExpiredError
+from fastzk.recipes.away import PASSING, again_after
 from fastzk.recipes.znodes import checked_client
 
 _F = TypeVar("_F", bound=Callable[..., object])
@@ -108,8 +108,8 @@ class _Watcher(ABC):
             return
         except AnswerLostError:
             raise  # into the log: to ask again and again would end one connection after the other
-        except (ConnectionLoss, SessionExpiredError):
-            when_back(self.client, partial(self._on_event, event))
+        except (*PASSING, SessionExpiredError) as error:
+            again_after(error, self.client, partial(self._on_event, event))
             return
         self._tell(read.zxid, state, event)
 

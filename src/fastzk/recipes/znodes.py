@@ -10,8 +10,8 @@ from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.client.values import is_async
 from fastzk.defs import ClientState
-from fastzk.errors import ConnectionLoss, NoNodeError, SessionExpiredError
-from fastzk.recipes.away import when_back
+from fastzk.errors import NoNodeError, SessionExpiredError
+from fastzk.recipes.away import PASSING, again_after
 
 _T = TypeVar("_T")
 _NUMBERS: dict[type, type] = {int: Integral, float: Real}
@@ -66,7 +66,7 @@ def with_parents(client: Client, path: str, create: Callable[[], _T], timeout_s:
 def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> bool:
     """Deletes an ephemeral znode of this client; False when it had gone already, as it does with its session.
 
-    Without a connection it is deleted later, and nobody need wait for that."""
+    Without a connection, or beyond a quota of requests, it is deleted later, and nobody need wait for that."""
     if client.state is ClientState.SUSPENDED:
         delete_later(client, path)
         return True
@@ -76,7 +76,7 @@ def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> 
         return False
     except BaseException as error:
         delete_later(client, path)
-        if isinstance(error, ConnectionLoss):
+        if isinstance(error, PASSING):
             return True
         raise
 
@@ -85,7 +85,7 @@ def delete_later(client: Client, path: str) -> None:
     """Deletes a znode as soon as that can be, without waiting; one that is not there any more is no fault."""
 
     def on_tried(tried: AsyncResult[Any]) -> None:
-        if isinstance(tried.exception, ConnectionLoss):
-            when_back(client, partial(delete_later, client, path))
+        if isinstance(tried.exception, PASSING):
+            again_after(tried.exception, client, partial(delete_later, client, path))
 
     client._unchecked.delete_async(path).on_failure(on_tried)

@@ -19,8 +19,17 @@ from fastzk.client.aio import AsyncClient
 from fastzk.client.event_loop import report
 from fastzk.client.values import check_function
 from fastzk.data import ZnodeStat
-from fastzk.errors import AnswerLostError, ConnectionClosedError, ConnectionLoss, FastzkError, NoNodeError, SessionExpiredError
+from fastzk.errors import (
+    AnswerLostError,
+    ConnectionClosedError,
+    ConnectionLoss,
+    FastzkError,
+    NoNodeError,
+    SessionExpiredError,
+    ThrottledOpError,
+)
 from fastzk.recipes.aio.recipe import Recipe, check_client, until_back
+from fastzk.recipes.away import THROTTLED_S
 from fastzk.recipes.tree_cache import NodeData, TreeEvent
 from fastzk.recipes.waiting import News
 
@@ -77,6 +86,9 @@ class _Watch(ABC, Generic[_T]):
                     raise
                 except (ConnectionLoss, SessionExpiredError):
                     await until_back(self.client)
+                    continue
+                except ThrottledOpError:
+                    await asyncio.sleep(THROTTLED_S)
                     continue
                 if newest != mark:
                     mark = newest

@@ -1,0 +1,185 @@
+"""Goal: under a quota of requests recipes give back and keep up what they promise to, only later.
+
+Method: a real node; the quota is 0 while the step in question is taken, and is raised afterwards."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from fastzk import AsyncClient, Client
+from fastzk.errors import ThrottledOpError
+from fastzk.recipes import ChildrenWatch, Counter, DataWatch, Lock, LockingQueue, Party, Semaphore, TreeCache, aio
+from fastzk.recipes.contenders import Place
+from fastzk.testing.ensemble import Ensemble, wait_for
+from support.command import fastzk
+
+pytestmark = pytest.mark.process
+
+WAIT_S = 20.0
+SLOWED = "slowed:secret"
+
+
+class Site:
+    """A node, a client that has a quota, and one that has none."""
+
+    def __init__(self, hosts: str, slowed: Client, free: Client) -> None:
+        self.hosts, self.slowed, self.free = hosts, slowed, free
+        self._limits = next(path for path in self._below("/zookeeper/quota") if path.endswith("/zookeeper_limits"))
+
+    def _below(self, path: str) -> list[str]:
+        return [each for name in self.free.get_children(path) for each in (f"{path}/{name}", *self._below(f"{path}/{name}"))]
+
+    def allow(self, per_second: int) -> None:
+        self.free.set(self._limits, b"count=-1,bytes=-1=;requestsPerSecond=%d" % per_second)
+
+    @contextmanager
+    def refusing(self, afterwards: int = 10) -> Iterator[None]:
+        self.allow(0)
+        yield
+        self.allow(afterwards)
+
+
+@pytest.fixture(scope="module")
+def hosts(disk: Path) -> Iterator[str]:
+    with Ensemble(1, disk, ["--workers", "1"]) as ensemble:
+        fastzk(disk, "-s", ensemble.native_hosts, "setquota", "digest:slowed", "-r", "10000")
+        yield ensemble.native_hosts
+
+
+@pytest.fixture
+def site(hosts: str) -> Iterator[Site]:
+    with Client(hosts, auth_data=[("digest", SLOWED)]) as slowed, Client(hosts) as free:
+        made = Site(hosts, slowed, free)
+        made.allow(10_000)
+        yield made
+        free.delete("/", recursive=True)
+
+
+def until_refused(caplog: pytest.LogCaptureFixture) -> None:
+    wait_for(lambda: "more often than a quota allows" in caplog.text, WAIT_S, "a step to be refused")
+
+
+def test_what_is_given_back_goes_once_the_quota_allows_it(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    lock, leases, party = Lock(site.slowed, "/lock"), Semaphore(site.slowed, "/leases"), Party(site.slowed, "/party")
+    items = LockingQueue(site.slowed, "/queue")
+    items.put(b"x")
+    party.join()
+    assert (lock.acquire(), leases.acquire(), items.get(WAIT_S)) == (True, True, b"x")
+    with site.refusing():
+        assert (lock.release(), leases.release(), party.leave(), items.release()) == (True,) * 4
+        until_refused(caplog)
+    for path in ("/lock", "/leases", "/party", "/queue/taken"):
+        wait_for(lambda path=path: not site.free.get_children(path), WAIT_S, f"{path} to be free")
+    assert [record.levelno for record in caplog.records] == [logging.WARNING]
+
+
+def test_who_is_refused_while_he_waits_leaves_the_line(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    first = Lock(site.free, "/lock")
+    first.acquire()
+    with ThreadPoolExecutor() as threads:
+        waiting = threads.submit(Lock(site.slowed, "/lock").acquire, timeout=WAIT_S)
+        wait_for(lambda: len(first.contenders()) == 2, WAIT_S, "him to line up")
+        with site.refusing():
+            first.release()
+            assert isinstance(waiting.exception(), ThrottledOpError)
+            until_refused(caplog)
+    assert first.acquire(timeout=WAIT_S)
+
+
+def test_a_lock_is_not_lost_by_a_refusal_and_its_loss_is_still_heard(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    lock = Lock(site.slowed, "/lock")
+    lock.acquire()
+    with site.refusing():
+        site.free.set(lock.znode, b"touched")  # its holder looks again
+        until_refused(caplog)
+        assert lock.is_acquired
+    site.free.delete(lock.znode)
+    wait_for(lambda: not lock.is_acquired, WAIT_S, "its loss to be heard")
+
+
+def test_a_member_that_was_removed_comes_back(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    party = Party(site.slowed, "/party")
+    party.join()
+    with site.refusing():
+        site.free.delete("/party", recursive=True)
+        until_refused(caplog)
+    wait_for(lambda: len(Party(site.free, "/party")) == 1, WAIT_S, "the member to be back")
+    assert party.participating
+
+
+@pytest.mark.parametrize(("watch", "expected"), [(DataWatch, b"new"), (ChildrenWatch, ["child"])])
+def test_a_watch_goes_on(site: Site, caplog: pytest.LogCaptureFixture, watch: Callable, expected: object) -> None:
+    told = []
+    site.free.create("/watched")
+    watch(site.slowed, "/watched", lambda state, *_: told.append(state))
+    with site.refusing(afterwards=2):
+        site.free.set("/watched", b"new")
+        site.free.create("/watched/child")
+        until_refused(caplog)
+    wait_for(lambda: told[-1] == expected, WAIT_S, "the change to be told")
+
+
+def test_a_watch_of_asyncio_goes_on(site: Site) -> None:
+    async def first_state() -> bytes | None:
+        async with AsyncClient(site.hosts, auth_data=[("digest", SLOWED)]) as client:
+            with site.refusing(afterwards=2):
+                told = asyncio.ensure_future(anext(aiter(aio.DataWatch(client, "/watched"))))
+                assert not (await asyncio.wait([told], timeout=0.2))[0]
+            return (await asyncio.wait_for(told, WAIT_S))[0]
+
+    site.free.create("/watched", b"there")
+    assert asyncio.run(first_state()) == b"there"
+
+
+def test_a_copy_of_a_tree_becomes_whole_and_a_busy_znode_keeps_no_other_from_it(site: Site) -> None:
+    for number in range(60):
+        site.free.create(f"/tree/{number // 20}/{number}", b"old", makepath=True)
+    site.allow(40)
+    with TreeCache(site.slowed, "/tree") as tree:
+        assert [len(tree.get_children(f"/tree/{number}")) for number in range(3)] == [20] * 3
+        with site.refusing(afterwards=2):
+            for result in [site.free.set_async("/tree/0/0", b"busy") for _ in range(500)]:
+                result.get()
+            site.free.set("/tree/2/59", b"new")
+            site.free.delete("/tree/2/58")
+
+        def is_level() -> bool:
+            site.free.set("/tree/0/0", b"busy")
+            return (tree.get_data("/tree/2/59").data, tree.get_data("/tree/2/58")) == (b"new", None)
+
+        wait_for(is_level, WAIT_S, "the copy to be level")
+
+
+@pytest.mark.parametrize("is_made_meanwhile", [False, True])
+def test_a_change_of_a_counter_that_is_refused_is_not_made(
+    site: Site, monkeypatch: pytest.MonkeyPatch, is_made_meanwhile: bool
+) -> None:
+    """The quota ends when the change stands in the line, where another one may make it."""
+    slowed, free = (Counter(client, "/count", 0.0) for client in (site.slowed, site.free))
+    free.add(1.0)
+    enter = Place.enter
+
+    def enter_and_be_refused(place: Place, timeout_s: float | None) -> str | None:
+        monkeypatch.setattr(Place, "enter", enter)
+        ahead = enter(place, timeout_s)
+        if is_made_meanwhile:
+            free._is_awaited = True
+            free.add(10.0)
+        site.allow(1)
+        site.slowed.exists("/")
+        return ahead
+
+    monkeypatch.setattr(Place, "enter", enter_and_be_refused)
+    slowed._is_awaited = True
+    if is_made_meanwhile:
+        assert (slowed.add(100.0), free.value) == (101, 111)
+    else:
+        with pytest.raises(ThrottledOpError):
+            slowed.add(100.0)
+        free._is_awaited = True
+        assert free.add(10.0) == 11
