@@ -13,13 +13,15 @@ from kazoo.security import make_acl
 from fastzk import Client
 from fastzk.cli.mirror import Mirror
 from fastzk.client import many
+from fastzk.client.patience import patiently
 from fastzk.data import OPEN_ACL_UNSAFE
-from fastzk.errors import ClientTimeoutError, ThrottledOpError
+from fastzk.errors import ClientTimeoutError, ConnectionLoss, ThrottledOpError
 from fastzk.limits import CONNECTIONS_PER_ADDRESS_MAX
 from fastzk.recipes import Lock
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, monitored, wait_for
 from fastzk.wire.records import Create, Exists
 from support.command import fastzk
+from support.cutting import Fate, FrameCutter, Sender
 from support.rawclient import RawClient
 
 pytestmark = pytest.mark.process
@@ -217,6 +219,37 @@ def test_the_holder_of_a_lock_and_a_running_mirror_wait_for_a_quota_of_requests(
             lock.as_holder().delete("/a", recursive=True)
             fastzk(tmp_path, "-s", ensemble.node(1).native_host, "delquota", "ip:127.0.0.1")
         assert client.exists("/a") is None
+
+
+def test_no_write_that_was_done_is_said_to_be_refused(tmp_path: Path) -> None:
+    """It uses the quota up, and its answer is lost."""
+    is_lost = []
+
+    def fate(sender: Sender, _: int) -> Fate:
+        return Fate.LOST if sender is Sender.SERVER and is_lost and is_lost.pop() else Fate.PASSES
+
+    with Ensemble(1, tmp_path, ["--workers", "1"]) as ensemble, FrameCutter([ensemble.node(1).native], fate) as proxy:
+        with Client("{}:{}".format(*proxy.address), 60, follow_members=False) as client:
+            client.create("/a")
+            fastzk(tmp_path, "-s", ensemble.native_hosts, "setquota", "/a", "-r", "1")
+            is_lost.append(True)
+            with contextlib.suppress(ConnectionLoss):  # or a second has passed, and its result is told
+                client.set("/a", b"done")
+        with Client(ensemble.native_hosts) as client:
+            assert (proxy.cuts, patiently(client.get, "/a")[1].version) == (1, 1)
+
+
+def test_a_client_learns_the_members_once_a_quota_allows_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("fastzk.client.following.FOLLOW_S", 0.01)
+    with Ensemble(3, tmp_path) as ensemble, Client(ensemble.node(1).native_host, follow_members=False) as free:
+        fastzk(tmp_path, "-s", ensemble.node(1).native_host, "setquota", "digest:ann", "-r", "0")
+        with Client(ensemble.node(1).native_host, auth_data=[("digest", "ann:secret")]) as client:
+            driver = client._driver
+            wait_for(lambda: driver._following._asked_at, 10, "it to ask")
+            with pytest.raises(ThrottledOpError):
+                client.get("/")
+            free.delete("/zookeeper/quota/" + free.get_children("/zookeeper/quota")[0], recursive=True)
+            wait_for(lambda: len(driver._session.hosts) == 3, 10, "it to know all")
 
 
 def test_who_has_limited_himself_can_see_raise_and_lift_it(tmp_path: Path) -> None:

@@ -23,6 +23,7 @@ from fastzk.errors import (
     ErrorCode,
     NoWatcherError,
     SessionExpiredError,
+    ThrottledOpError,
     UnimplementedError,
 )
 from fastzk.wire import records
@@ -85,6 +86,18 @@ def test_what_is_unanswered_is_sent_again_in_order_under_its_xid() -> None:
     assert sent(script) == [(2, "/2"), (3, "/3"), (4, "/4"), (5, "/5")]
     script.receive(*(script.reply(xid, STAT_REPLY if xid % 2 else DATA_REPLY) for xid in (2, 3, 4, 5)))
     assert answers(script) == [("/2", None), ("/3", None), ("/4", None), ("/5", None)]
+
+
+def test_a_write_that_a_quota_refuses_the_second_time_may_have_been_done() -> None:
+    script = Script(version=1).connect()
+    for request in (put("/1"), get("/2")):
+        script.submit(request)
+    sent(script)
+    script.lose()
+    script.connect()
+    script.submit(put("/3"))
+    script.receive(*(script.reply(xid, err=ErrorCode.THROTTLED_OP) for xid, _ in sent(script)))
+    assert answers(script) == [("/1", ConnectionLoss), ("/2", ThrottledOpError), ("/3", ThrottledOpError)]
 
 
 def test_a_write_is_sent_again_as_often_as_it_takes() -> None:

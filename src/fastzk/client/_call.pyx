@@ -2,8 +2,8 @@
 
 cimport cython
 from fastzk._core.codes cimport (
-    ERR_BAD_ARGUMENTS, ERR_SYSTEM, OPCODE_AUTH, OPCODE_CLOSE_SESSION, OPCODE_SASL, OPCODE_SYNC, OPCODE_WHO_AM_I, OPERATION_LOCAL,
-    OPERATION_READ, OPERATION_WRITE, operation_kind)
+    ERR_BAD_ARGUMENTS, ERR_SYSTEM, ERR_THROTTLED_OP, OPCODE_AUTH, OPCODE_CLOSE_SESSION, OPCODE_SASL, OPCODE_SYNC, OPCODE_WHO_AM_I,
+    OPERATION_LOCAL, OPERATION_READ, OPERATION_WRITE, operation_kind)
 from fastzk.client._clock cimport monotonic_s
 from libc.stdint cimport int64_t, uint64_t
 
@@ -13,7 +13,7 @@ from types import BuiltinFunctionType, FunctionType, GenericAlias, MethodType
 
 from fastzk.client.watches import WatchKind
 from fastzk.defs import OpCode, Xid
-from fastzk.errors import AnswerLostError, ClientTimeoutError, FastzkError, error_for
+from fastzk.errors import AnswerLostError, ClientTimeoutError, ConnectionLoss, FastzkError, error_for
 
 cdef extern from "Python.h":
     ctypedef struct PyThreadState
@@ -97,6 +97,9 @@ cdef class Call:
             return _AnswerLostError(self.path or "")    # it is longer than a server sends
         if err == ERR_BAD_ARGUMENTS and self.is_large():
             return _error_for(err, f"{self.path}: {NOT_AGREED}")
+        if err == ERR_THROTTLED_OP and self.tries > 1 and not self.is_repeatable:    # refused before anybody looks what was done
+            what = "a write" if self.path is None else f"{self.path}: the write"
+            return ConnectionLoss(f"{what} was lost with its connection, and a quota of requests has refused to tell its result")
         return _error_for(err, self.path)
 
 

@@ -6,7 +6,7 @@ The plain twins are frames.py and records.py; tests/property/test_client_flow.py
     frame of a reply     int32 size | int32 xid | int64 zxid | int32 err | fields, if err is 0"""
 
 cimport cython
-from fastzk._core.codes cimport ERR_NO_NODE, ERR_SYSTEM, OPCODE_EXISTS
+from fastzk._core.codes cimport ERR_NO_NODE, ERR_SYSTEM, ERR_THROTTLED_OP, OPCODE_EXISTS
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_SET_ITEM
@@ -195,7 +195,7 @@ cdef class Pipeline:
             return False
         value = error = None
         if err:
-            kind = _EXCEPTIONS.get(err) if err != ERR_SYSTEM and not call.is_large() else None
+            kind = _EXCEPTIONS.get(err) if err != ERR_SYSTEM and err != ERR_THROTTLED_OP and not call.is_large() else None
             if kind is not None:
                 error = kind(call.path) if call.path else kind()
             elif is_own:

@@ -13,7 +13,7 @@ from fastzk.client.results import AsyncResult
 from fastzk.client.watches import WatchKind, outside
 from fastzk.data import WatchedEvent, ZnodeStat
 from fastzk.defs import EventType, KeeperState, OpCode
-from fastzk.errors import SessionClosedRequireSaslError
+from fastzk.errors import SessionClosedRequireSaslError, ThrottledOpError
 from fastzk.wire.records import GetData, encode_request
 
 CONFIG_PATH = "/zookeeper/config"
@@ -34,6 +34,7 @@ class Following:
         self.due: float | None = None
         # An answer with its watch stands, or is on its way.
         self._is_watching = False
+        self._asked_at = 0.0
 
     def on_state(self, state: KeeperState, now: float) -> None:
         """The connection has changed."""
@@ -44,7 +45,7 @@ class Following:
         """Asks when it is time."""
         if self.due is None or now < self.due:
             return
-        self.due, self._is_watching = None, True
+        self.due, self._is_watching, self._asked_at = None, True, now
         request = encode_request(GetData(CONFIG_PATH, True))
         result: AsyncResult[tuple[bytes, ZnodeStat]] = self._lane.ask(
             OpCode.GET_DATA, request, self._path, values.data_and_stat, WatchKind.DATA, self.on_event
@@ -61,6 +62,8 @@ class Following:
         if result.exception is None:
             data, _ = result.get_nowait()
             self._hosts.learn(self._members_in(data.decode(errors="replace")))
+        elif isinstance(result.exception, ThrottledOpError):
+            self.due, self._is_watching = self._asked_at + FOLLOW_S, False
         else:
             # The next connection may be to one that answers; who wants to know first who we are would end that, too.
             self._is_watching = isinstance(result.exception, SessionClosedRequireSaslError)
