@@ -6,13 +6,15 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
 
-from fastzk import AsyncClient, Client
-from fastzk.errors import ThrottledOpError
+from fastzk import AsyncClient, Client, recipes
+from fastzk.errors import NoNodeError, ThrottledOpError
 from fastzk.recipes import ChildrenWatch, Counter, DataWatch, Lock, LockingQueue, Party, Semaphore, TreeCache, aio
 from fastzk.recipes.contenders import Place
 from fastzk.testing.ensemble import Ensemble, wait_for
@@ -33,6 +35,11 @@ class Site:
 
     def _below(self, path: str) -> list[str]:
         return [each for name in self.free.get_children(path) for each in (f"{path}/{name}", *self._below(f"{path}/{name}"))]
+
+    def held(self, top: str) -> dict[str, bytes]:
+        """The znodes that mean something: with data, or ephemeral."""
+        found = {path: self.free.get(path) for path in self._below(top)}
+        return {path: data for path, (data, stat) in found.items() if data or stat.ephemeralOwner}
 
     def allow(self, per_second: int) -> None:
         self.free.set(self._limits, b"count=-1,bytes=-1=;requestsPerSecond=%d" % per_second)
@@ -183,3 +190,88 @@ def test_a_change_of_a_counter_that_is_refused_is_not_made(
             slowed.add(100.0)
         free._is_awaited = True
         assert free.add(10.0) == 11
+
+
+def filled(queue: recipes.Queue | LockingQueue) -> recipes.Queue | LockingQueue:
+    queue.put(b"x")
+    return queue
+
+
+def reserved(queue: LockingQueue) -> LockingQueue:
+    filled(queue).get(WAIT_S)
+    return queue
+
+
+def used(semaphore: Semaphore) -> Semaphore:
+    """The first who comes writes down how many leases there are, whether he gets one or not."""
+    with semaphore:
+        return semaphore
+
+
+def written(configuration: recipes.Configuration) -> recipes.Configuration:
+    for number in range(2):
+        configuration.update(number=number)
+    return configuration
+
+
+CALLS = {
+    "lock": lambda client, path: Lock(client, path).acquire,
+    "read lock": lambda client, path: recipes.ReadLock(client, path).acquire,
+    "semaphore": lambda client, path: used(Semaphore(client, path)).acquire,
+    "party": lambda client, path: Party(client, path).join,
+    "register": lambda client, path: partial(recipes.Registry(client, path).register, "web", "host", 80),
+    "put": lambda client, path: partial(recipes.Queue(client, path).put, b"x"),
+    "get": lambda client, path: filled(recipes.Queue(client, path)).get,
+    "reserve": lambda client, path: partial(filled(LockingQueue(client, path)).get, WAIT_S),
+    "consume": lambda client, path: reserved(LockingQueue(client, path)).consume,
+    "double barrier": lambda client, path: recipes.DoubleBarrier(client, path, 1).enter,
+    "first values": lambda client, path: partial(recipes.Configuration(client, path).update, a=1),
+    "update": lambda client, path: partial(written(recipes.Configuration(client, path)).update, a=1),
+    "count": lambda client, path: partial(Counter(client, path).add, 1),
+    "count floats": lambda client, path: partial(Counter(client, path, 0.0).add, 1.0),
+    "lease": lambda client, path: partial(recipes.NonBlockingLease, client, path, timedelta(hours=1)),
+    "partitioner": lambda client, path: partial(recipes.SetPartitioner, client, path, {1}),
+}
+
+
+@pytest.mark.parametrize("name", CALLS)
+def test_a_call_that_is_refused_at_any_of_its_requests_leaves_nothing(site: Site, name: str) -> None:
+    """One more request is allowed each time, until the call succeeds."""
+    before = {}
+    for allowed in range(40):
+        top = f"/{allowed}"
+        site.free.create(top)
+        call = CALLS[name](site.slowed, f"{top}/recipe")
+        held = site.held(top)
+        site.allow(allowed)
+        try:
+            call()
+            break
+        except ThrottledOpError:
+            before[top] = held
+        finally:
+            site.allow(10_000)
+
+    def is_as_before() -> bool:
+        with suppress(NoNodeError):
+            return before == {top: site.held(top) for top in before}
+        return False
+
+    assert 0 < len(before) < 40
+    wait_for(is_as_before, WAIT_S, "all to be taken back")
+
+
+def test_a_lease_whose_watch_was_refused_still_hears_of_its_loss(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    release = Lock.release
+
+    def release_and_be_refused(lock: Lock) -> bool:
+        is_released = release(lock)
+        site.allow(0)
+        return is_released
+
+    monkeypatch.setattr(Lock, "release", release_and_be_refused)
+    lease = recipes.NonBlockingLease(site.slowed, "/lease", timedelta(hours=1))
+    site.free.delete("/lease/lease_holder")
+    assert lease
+    site.allow(10)
+    wait_for(lambda: not lease, WAIT_S, "its loss to be heard")

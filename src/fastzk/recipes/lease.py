@@ -26,7 +26,8 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.data import ZnodeStat
 from fastzk.defs import ANY_VERSION
-from fastzk.errors import NoAuthError, NoNodeError
+from fastzk.errors import NoAuthError, NoNodeError, ThrottledOpError
+from fastzk.recipes.away import again_after
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.watchers import DataWatch
 from fastzk.recipes.znodes import Identifier, check_type, data_of
@@ -77,7 +78,11 @@ class NonBlockingLease:
             except NoNodeError:
                 return
         self.obtained = True
-        DataWatch(client, self._znode, partial(_look, weakref.ref(self)))
+        watch = DataWatch(client, self._znode)
+        try:
+            watch(partial(_look, weakref.ref(self)))
+        except ThrottledOpError as error:  # it is written, and nobody else gets it
+            again_after(error, client, watch._look)
 
     def __bool__(self) -> bool:
         return self.obtained and self._utcnow().strftime(_TIME) < self._end

@@ -99,7 +99,12 @@ class _Watcher(ABC):
 
     def _on_event(self, event: WatchedEvent) -> None:
         """On the callback thread, which may wait for answers."""
-        if self._is_stopped or event.state in _ENDS:
+        if event.state not in _ENDS:
+            self._look(event)
+
+    def _look(self, event: WatchedEvent | None = None) -> None:
+        """Tells the function what there is, if that is news; later, where a connection or a quota is in the way."""
+        if self._is_stopped:
             return
         try:
             read = self._ask()
@@ -109,7 +114,7 @@ class _Watcher(ABC):
         except AnswerLostError:
             raise  # into the log: to ask again and again would end one connection after the other
         except (*PASSING, SessionExpiredError) as error:
-            again_after(error, self.client, partial(self._on_event, event))
+            again_after(error, self.client, partial(self._look, event))
             return
         self._tell(read.zxid, state, event)
 
