@@ -244,7 +244,7 @@ def test_what_is_added_to_a_list_counts_while_other_new_files_do_not(files: File
         files.sign(begin=NOW + DAY)
     watched.look(NOW)
     told()
-    for text, serials in (("serial=02\nserial=03\n", {1, 2, 3}), ("serial=03\n", {1, 3})):
+    for text, serials in (("serial=02\nserial=03\n", {1, 2, 3}), ("serial=03\nserial=04\n", {1, 2, 3, 4})):
         files.write("refused", text)
         watched.look(NOW)
         watched.look(NOW)
@@ -252,7 +252,7 @@ def test_what_is_added_to_a_list_counts_while_other_new_files_do_not(files: File
         assert sum("whom it has now is refused" in said for _, said in told()) == 1
     files.sign()
     watched.look(NOW)
-    assert (watched.used.refused.serials, watched.has_unused) == ({3}, False)
+    assert (watched.used.refused.serials, watched.has_unused) == ({3, 4}, False)
 
 
 @pytest.mark.parametrize("others", [[], ["node.key"]])

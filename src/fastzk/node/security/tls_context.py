@@ -93,7 +93,6 @@ class CertificateFiles:
         self._paths = [path for path in paths if path is not None]
         self._seen = self._failed = self._marks()  # when they were read last, and when that has failed last
         self.used = self._read(tls)
-        self._refused = self.used.refused  # as it came with the files in use
         self._list_seen: _Mark = None  # when the list was last read without them
         self._next: Loaded | None = None  # newer, and not valid yet or any more
         self._told: list[Fault] = []
@@ -111,7 +110,7 @@ class CertificateFiles:
         unusable = self._read_changed()
         if self._next is not None and self._is_no_worse(self._next, now):
             self.used, self._next = self._next, None
-            self._refused, self._list_seen = self.used.refused, None
+            self._list_seen = None
             if self._tells:
                 logger.info("the certificates have changed and are in use for new connections")
         self.has_unused = bool(unusable) or self._next is not None
@@ -168,7 +167,7 @@ class CertificateFiles:
         if mark is not None and mark == self._list_seen:
             return []
         try:
-            refused = read_refused(path).joined(self._refused)
+            refused = read_refused(path).joined(self.used.refused)
         except ConfigError as error:
             is_told = any(fault.text.endswith(str(error)) for fault in told)
             return [] if is_told else [Fault(logging.ERROR, f"a change of the list does not count: {error}")]
