@@ -307,6 +307,11 @@ def test_the_command_line_takes_files_from_options_the_environment_and_contexts(
     assert status[0]["role"] == "standalone"
 
 
+def test_status_asks_a_lone_node_at_its_tls_port_how_it_is(site: Site, tmp_path: Path) -> None:
+    (node,) = json.loads(fastzk(tmp_path, "-s", site.hosts, *site.options(), "-o", "json", "status").stdout)
+    assert node["rules_known"] > 0, "it is of `mntr`, as are disk and certificates"
+
+
 def test_the_command_line_says_what_is_wrong(site: Site, tmp_path: Path) -> None:
     key = tmp_path / "alice.key"
     key.write_bytes(site.alice.key.read_bytes())

@@ -409,6 +409,12 @@ def test_status_says_when_one_of_several_servers_stands_alone(node: Ensemble) ->
         assert ("stands alone, though several servers were named" in done.stderr) == is_said
 
 
+def test_status_says_what_the_native_port_of_a_lone_node_does_not_tell(node: Ensemble) -> None:
+    for servers, is_said in ((node.native_hosts, True), (f"zk://{node.zk_hosts}", False)):
+        done = subprocess.run([PROGRAM, "-s", servers, "status"], capture_output=True, text=True, check=True)
+        assert ("would not show" in done.stderr) == is_said
+
+
 def test_a_command_is_ended_when_its_lock_is_lost(node: Ensemble, client: Client) -> None:
     """Who holds the lock is stopped for longer than its session lives, and goes on."""
     command = [PROGRAM, "-s", node.native_hosts, "--timeout", "4", "lock", "/l", "--", "sh", "-c", "echo runs; exec sleep 60"]

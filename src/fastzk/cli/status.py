@@ -79,6 +79,9 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nAll serve, and take requests of up to {connection.client.request_bytes_max} bytes (--max-request-bytes).")
+    if is_whole and nodes[0].connections is None:
+        unknown = "a full or stalled disk, or certificates that are not in use, would not show"
+        click.echo(f"fastzk: at the native port of a node that stands alone {unknown}: `fastzk status HOST:2181` asks", err=True)
     if is_whole and are_all and not addresses:
         _tell_unasked(connection)
     if not addresses and [node.role for node in nodes] == ["standalone"] and len(connection.place.hosts()[0]) > 1:
@@ -212,10 +215,10 @@ def _members(connection: Connection) -> Sequence[Address]:
 
     Raises click.ClickException when there are others, and they are not reached as this one is: what this one says of itself is
     not how they are."""
-    ports = _ports(connection)
+    ports, place = _ports(connection), connection.place
     found = list(dict.fromkeys(port for port in ports.values() if port))
-    if not found and connection.place.is_zookeeper:  # one that stands alone does not say
-        return connection.place.hosts()[0]
+    if not found and (place.is_zookeeper or (place.is_tls and len(ports) < 2)):  # one that stands alone does not say
+        return place.hosts()[0]
     if not found and len(ports) > 1:
         inside = ",".join(map(str, tls_members_in(connection.client.get_config()[0].decode())))
         if inside:
