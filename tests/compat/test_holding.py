@@ -407,3 +407,18 @@ def test_a_forked_process_is_told_once_that_its_copy_of_a_tree_stands_still(clie
             finally:
                 os._exit(status)
         assert os.waitpid(pid, 0)[1] == 0
+
+
+def test_a_forked_process_may_close_its_copy_of_a_tree(clients: Clients) -> None:
+    clients[0].create("/tree", b"then")
+    with recipes.TreeCache(clients[0], "/tree") as tree:
+        if (pid := os.fork()) == 0:
+            status = 1
+            try:
+                tree.close()
+                status = 0
+            finally:
+                os._exit(status)
+        assert os.waitpid(pid, 0)[1] == 0
+        clients[0].set("/tree", b"now")
+        wait_for(lambda: tree.get_data("/tree").data == b"now", 10, "the change to be seen")

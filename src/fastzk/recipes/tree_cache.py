@@ -39,6 +39,7 @@ from fastzk.errors import (
     ConnectionClosedError,
     ConnectionLoss,
     FastzkError,
+    ForkedError,
     NoAuthError,
     NoNodeError,
     SessionExpiredError,
@@ -330,8 +331,9 @@ class TreeCache:
     def _end(self, fault: FastzkError) -> None:
         if self._fault is None:
             self._fault = fault
-            self.client.remove_listener(self._on_state)
-            self.client.remove_watch_async(self.path, self._on_event)
+            with suppress(ForkedError):  # the watch is that of the process that this one comes from
+                self.client.remove_listener(self._on_state)
+                self.client.remove_watch_async(self.path, self._on_event)
             self._znodes, self._names = {}, {}
             self._tell(TreeEventType.ENDED)
             self._settled.set()
