@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from fastzk import AsyncClient, Client, recipes
-from fastzk.errors import NoNodeError, ThrottledOpError
+from fastzk.errors import LockTimeout, NoNodeError, ThrottledOpError
 from fastzk.recipes import ChildrenWatch, Counter, DataWatch, Lock, LockingQueue, Party, Semaphore, TreeCache, aio
 from fastzk.recipes.contenders import Place
 from fastzk.testing.ensemble import Ensemble, wait_for
@@ -40,6 +40,11 @@ class Site:
         """The znodes that mean something: with data, or ephemeral."""
         found = {path: self.free.get(path) for path in self._below(top)}
         return {path: data for path, (data, stat) in found.items() if data or stat.ephemeralOwner}
+
+    def own(self, line: str) -> list[str]:
+        """The places that the slowed client has there."""
+        found = {name: self.free.exists(f"{line}/{name}") for name in self.free.get_children(line)}
+        return [name for name, stat in found.items() if stat and stat.owner_session_id == self.slowed.session_id]
 
     def allow(self, per_second: int) -> None:
         self.free.set(self._limits, b"count=-1,bytes=-1=;requestsPerSecond=%d" % per_second)
@@ -85,17 +90,116 @@ def test_what_is_given_back_goes_once_the_quota_allows_it(site: Site, caplog: py
     assert [record.levelno for record in caplog.records] == [logging.WARNING]
 
 
-def test_who_is_refused_while_he_waits_leaves_the_line(site: Site, caplog: pytest.LogCaptureFixture) -> None:
-    first = Lock(site.free, "/lock")
+@pytest.mark.parametrize(("kind", "line"), [(Lock, "/lock"), (Semaphore, "/lock-__lock__")])
+def test_who_is_refused_while_he_waits_keeps_his_place(
+    site: Site, caplog: pytest.LogCaptureFixture, kind: Callable, line: str
+) -> None:
+    first, slowed = kind(site.free, "/lock"), kind(site.slowed, "/lock")
     first.acquire()
     with ThreadPoolExecutor() as threads:
-        waiting = threads.submit(Lock(site.slowed, "/lock").acquire, timeout=WAIT_S)
-        wait_for(lambda: len(first.contenders()) == 2, WAIT_S, "him to line up")
+        waiting = threads.submit(slowed.acquire, timeout=WAIT_S)
+        wait_for(lambda: site.own(line), WAIT_S, "him to line up")
+        places = site.own(line)
         with site.refusing():
             first.release()
-            assert isinstance(waiting.exception(), ThrottledOpError)
             until_refused(caplog)
-    assert first.acquire(timeout=WAIT_S)
+            assert site.own(line) == places
+        assert waiting.result()
+
+
+def test_who_gives_up_under_a_quota_takes_no_other_place_before_he_has_left(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    first, slowed = Lock(site.free, "/lock"), Lock(site.slowed, "/lock")
+    first.acquire()
+    for _ in range(5):
+        site.allow(10_000)
+        site.allow(1)  # for a place, and nothing else
+        with pytest.raises(LockTimeout):
+            slowed.acquire(timeout=0.1)
+        until_refused(caplog)
+        assert len(site.own("/lock")) <= 1
+    site.allow(10)
+    first.release()
+    assert slowed.acquire(timeout=WAIT_S)
+
+
+def test_nobody_waits_for_a_quota_in_a_function_that_the_client_calls(site: Site) -> None:
+    raised = []
+
+    def acquire(_: object) -> None:
+        with pytest.raises(ThrottledOpError) as error:
+            Lock(site.slowed, "/lock").acquire()
+        raised.append(error)
+
+    site.slowed.exists("/news", watch=acquire)
+    with site.refusing():
+        site.free.create("/news")
+        wait_for(lambda: raised, WAIT_S, "the function to be refused")
+
+
+async def drain(site: Site) -> bytes:
+    async with AsyncClient(site.hosts, auth_data=[("digest", SLOWED)]) as client:
+        async for item in aio.LockingQueue(client, "/waited"):
+            return item
+
+
+def meet(client: Client) -> bool:
+    barrier = recipes.DoubleBarrier(client, "/met", 1)
+    return barrier.enter(WAIT_S) and barrier.leave(WAIT_S)
+
+
+WAITS = {
+    "barrier": lambda site: recipes.Barrier(site.slowed, "/none").wait(WAIT_S),
+    "double barrier": lambda site: meet(site.slowed),
+    "taker": lambda site: LockingQueue(site.slowed, "/waited").get(WAIT_S),
+    "loop": lambda site: asyncio.run(drain(site)),
+    "candidate": lambda site: recipes.Election(site.slowed, "/elected").run(int) is None,
+    "semaphore": lambda site: Semaphore(site.slowed, "/leases").acquire(timeout=WAIT_S),
+}
+
+
+@pytest.mark.parametrize("name", WAITS)
+def test_who_waits_for_others_waits_for_a_quota(site: Site, caplog: pytest.LogCaptureFixture, name: str) -> None:
+    LockingQueue(site.free, "/waited").put(b"x")
+    with ThreadPoolExecutor() as threads:
+        with site.refusing(afterwards=20):
+            waiting = threads.submit(WAITS[name], site)
+            wait_for(lambda: waiting.done() or "more often than a quota allows" in caplog.text, WAIT_S, "a refusal")
+        assert waiting.result()
+
+
+def test_a_barrier_opens_for_more_members_than_a_quota_allows_requests(site: Site) -> None:
+    for number in range(30):
+        site.free.create(f"/met/{number}", ephemeral=True, makepath=True)
+    site.allow(20)
+    assert recipes.DoubleBarrier(site.slowed, "/met", 31).enter(WAIT_S)
+
+
+def test_a_loop_over_a_queue_waits_to_consume(site: Site, caplog: pytest.LogCaptureFixture) -> None:
+    async def first_two() -> list[bytes]:
+        async with AsyncClient(site.hosts, auth_data=[("digest", SLOWED)]) as client:
+            items = aiter(aio.LockingQueue(client, "/waited"))
+            first = await anext(items)
+            with site.refusing():
+                second = asyncio.ensure_future(anext(items))
+                await asyncio.to_thread(wait_for, lambda: second.done() or caplog.text, WAIT_S, "a refusal")
+            return [first, await second]
+
+    LockingQueue(site.free, "/waited").put_all([b"1", b"2"])
+    assert asyncio.run(first_two()) == [b"1", b"2"]
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_a_partitioner_goes_on(site: Site, caplog: pytest.LogCaptureFixture, is_finished: bool) -> None:
+    share = recipes.SetPartitioner(site.slowed, "/shared", {1, 2}, time_boundary=0)
+    assert share.wait_for_acquire(WAIT_S)
+    with site.refusing():
+        share.release_set()
+        until_refused(caplog)
+        assert (share.wait_for_acquire(0.2), share.allocating) == (False, True)
+        if is_finished:
+            share.finish()
+    assert share.wait_for_acquire(WAIT_S) != is_finished
+    share.finish()
 
 
 def test_a_lock_is_not_lost_by_a_refusal_and_its_loss_is_still_heard(site: Site, caplog: pytest.LogCaptureFixture) -> None:
@@ -208,6 +312,11 @@ def used(semaphore: Semaphore) -> Semaphore:
         return semaphore
 
 
+def in_time(call: Callable[[float], bool]) -> None:
+    if not call(0):
+        raise ThrottledOpError
+
+
 def written(configuration: recipes.Configuration) -> recipes.Configuration:
     for number in range(2):
         configuration.update(number=number)
@@ -215,21 +324,20 @@ def written(configuration: recipes.Configuration) -> recipes.Configuration:
 
 
 CALLS = {
-    "lock": lambda client, path: Lock(client, path).acquire,
-    "read lock": lambda client, path: recipes.ReadLock(client, path).acquire,
-    "semaphore": lambda client, path: used(Semaphore(client, path)).acquire,
+    "lock": lambda client, path: partial(Lock(client, path).acquire, blocking=False),
+    "read lock": lambda client, path: partial(recipes.ReadLock(client, path).acquire, blocking=False),
+    "semaphore": lambda client, path: partial(used(Semaphore(client, path)).acquire, blocking=False),
     "party": lambda client, path: Party(client, path).join,
     "register": lambda client, path: partial(recipes.Registry(client, path).register, "web", "host", 80),
     "put": lambda client, path: partial(recipes.Queue(client, path).put, b"x"),
     "get": lambda client, path: filled(recipes.Queue(client, path)).get,
-    "reserve": lambda client, path: partial(filled(LockingQueue(client, path)).get, WAIT_S),
+    "reserve": lambda client, path: partial(filled(LockingQueue(client, path)).get, 0),
     "consume": lambda client, path: reserved(LockingQueue(client, path)).consume,
-    "double barrier": lambda client, path: recipes.DoubleBarrier(client, path, 1).enter,
+    "double barrier": lambda client, path: partial(in_time, recipes.DoubleBarrier(client, path, 1).enter),
     "first values": lambda client, path: partial(recipes.Configuration(client, path).update, a=1),
     "update": lambda client, path: partial(written(recipes.Configuration(client, path)).update, a=1),
     "count": lambda client, path: partial(Counter(client, path).add, 1),
     "count floats": lambda client, path: partial(Counter(client, path, 0.0).add, 1.0),
-    "lease": lambda client, path: partial(recipes.NonBlockingLease, client, path, timedelta(hours=1)),
     "partitioner": lambda client, path: partial(recipes.SetPartitioner, client, path, {1}),
 }
 

@@ -4,7 +4,8 @@ A client whose servers are away for longer than a session lives fails each call 
 circles.
 
 Rule: nothing is asked before there is a connection again; who still fails pauses, each time for longer.
-Rule: a step that nobody waits for is taken again when a quota has refused it: there is nobody to tell."""
+Rule: a step that nobody waits for is taken again when a quota has refused it: there is nobody to tell.
+Rule: who waits for others waits for a quota, too, and keeps his place: to leave and come again would take more requests."""
 
 import logging
 import threading
@@ -12,7 +13,7 @@ import time
 import weakref
 from collections.abc import Callable
 from random import Random
-from typing import Any
+from typing import Any, TypeVar
 
 from fastzk import limits
 from fastzk.client.client import Client
@@ -23,6 +24,7 @@ from fastzk.errors import ConnectionLoss, ThrottledOpError
 from fastzk.recipes.rounds import Rounds
 from fastzk.recipes.waiting import News, Steps, left_until
 
+_T = TypeVar("_T")
 # The client was stopped: a call says so, and does not wait.
 _OVER = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)
 PASSING = (ConnectionLoss, ThrottledOpError)
@@ -37,12 +39,17 @@ def again_after(error: BaseException, client: Client, function: Callable[[], obj
     if not isinstance(error, ThrottledOpError):
         when_back(client, function)
         return
-    if client not in _told:
-        _told.add(client)
-        _log.warning("%s was asked for more often than a quota allows; what recipes keep up or give back is delayed", error)
+    tell_throttled(error, client)
     paused: AsyncResult[None] = client._result(None)
     paused.rawlink(lambda _: when_back(client, function))
     _throttled.add(lambda: paused.complete(None, None))
+
+
+def tell_throttled(error: ThrottledOpError, client: Client) -> None:
+    """Has the log say, once for a client, why its recipes are slow."""
+    if client not in _told:
+        _told.add(client)
+        _log.warning("%s was asked for more often than a quota allows; recipes wait for it, and so are delayed", error)
 
 
 def when_back(client: Client, function: Callable[[], object]) -> None:
@@ -87,9 +94,26 @@ def listener_for_silence(client: Client, function: Callable[[], object]) -> Call
 class Pauses:
     """Those of one call that asks again."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    def __init__(self, client: Client, blocking: bool = True) -> None:
+        """blocking: False for a call that is not to wait for a quota."""
+        self._client, self._is_blocking = client, blocking
         self._backoff = Backoff(limits.BACKOFF_FIRST_S, limits.BACKOFF_MAX_S, Random())
+
+    def admitted(self, news: News, what: str, ends: float | None, ask: Callable[[], _T]) -> Steps[_T]:
+        """What a call gives, as soon as a quota allows it.  Raises as after()."""
+        while True:
+            try:
+                return ask()
+            except ThrottledOpError as error:
+                yield from self.after(error, news, what, ends)
+
+    def after(self, error: Exception, news: News, what: str, ends: float | None) -> Steps[None]:
+        """As pause().  Raises a ThrottledOpError again where nobody may wait, as in a function that the client calls."""
+        if isinstance(error, ThrottledOpError):
+            if not self._is_blocking or self._client.is_calling_back:
+                raise error
+            tell_throttled(error, self._client)
+        yield from self.pause(news, what, ends)
 
     def pause(self, news: News, what: str, ends: float | None) -> Steps[None]:
         """Waits for some time, and then for a connection.  Raises CancelledError; ClientTimeoutError beyond a time.monotonic()."""

@@ -4,8 +4,8 @@ barrier = Barrier(client, "/maintenance")       it stands while its znode is the
 barrier.wait()"""
 
 from fastzk.client.client import Client
-from fastzk.errors import ClientTimeoutError, ConnectionClosedError, ConnectionLoss, NoNodeError, SessionExpiredError
-from fastzk.recipes.away import Pauses
+from fastzk.errors import ClientTimeoutError, ConnectionClosedError, NoNodeError, SessionExpiredError
+from fastzk.recipes.away import PASSING, Pauses
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import checked_client
 
@@ -46,8 +46,8 @@ class Barrier:
                             return True
                     except ConnectionClosedError:
                         raise
-                    except (ConnectionLoss, SessionExpiredError):
-                        yield from pauses.pause(news, stands, deadline.ends)
+                    except (*PASSING, SessionExpiredError) as error:
+                        yield from pauses.after(error, news, stands, deadline.ends)
                         continue
                     check_may_wait(self.client, stands)
                     yield news, left_until(deadline.ends)

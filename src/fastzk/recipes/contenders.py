@@ -17,6 +17,7 @@ Who does not hear of it lists all: the holder was kazoo's or has died, or it was
 Rule: who gives up leaves, though no server can be reached now: a place without its owner holds up all behind it.
 Rule: who knows that others wait for him leaves and goes on, so that what he does next, which is often to line up again, is on disk
 together with his leaving.  Who knows of nobody waits until he has left: then the place is free for all who ask.
+Rule: while a quota keeps a client from leaving a line, it takes no other place there: else they come faster than they go.
 Rule: a place has a name that no other has.  So it is found again when the answer to its making was lost."""
 
 import re
@@ -30,11 +31,11 @@ from fastzk import paths
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
 from fastzk.client.transaction import fault_of
-from fastzk.errors import NoNodeError
+from fastzk.errors import NoNodeError, ThrottledOpError
 from fastzk.recipes.away import PASSING, again_after
 from fastzk.recipes.holding import Hold, LossListener
 from fastzk.recipes.waiting import News
-from fastzk.recipes.znodes import delete_later, delete_surely
+from fastzk.recipes.znodes import delete_later, delete_surely, owes_deletes
 
 _SIGN = "-was-first"
 _DIGITS = itemgetter(slice(-10, None))  # of a name: they sort as its number does
@@ -59,6 +60,8 @@ class Place:
         self.znode = ""
         self.token = 0
         self.session_id = 0
+        # It was asked for, and no quota has refused that.
+        self._may_be_there = False
         # Others were behind it, in whose way it is, when last looked at; it was the first then; and there were so many in all.
         self._is_awaited = False
         self._is_first = False
@@ -67,7 +70,13 @@ class Place:
         self._before = ""
 
     def enter(self, timeout_s: float | None) -> str | None:
-        """Takes the place; gives the path of the one to wait for, None when this one is first."""
+        """Takes the place; gives the path of the one to wait for, None when this one is first.
+
+        After a ThrottledOpError it may be called again, and keeps the place if it has got one."""
+        if self.znode:
+            return self._nearest(self._client.get_children_async(self._path).get(timeout=timeout_s))
+        if owes_deletes(self._client, self._path):
+            raise ThrottledOpError(self._path)
         try:
             return self._enter(timeout_s)
         except NoNodeError:
@@ -75,13 +84,17 @@ class Place:
             return self._enter(timeout_s)
 
     def _enter(self, timeout_s: float | None) -> str | None:
-        self.znode = ""
+        self.znode, self._may_be_there = "", True
         # One round trip: the server lists what there is once the place is taken.
         created = self._client.create_async(
             paths.join(self._path, self._name), self._data, ephemeral=True, sequence=True, include_data=True
         )
         listed = self._client.get_children_async(self._path)
-        path, stat = created.get(timeout=timeout_s)
+        try:
+            path, stat = created.get(timeout=timeout_s)
+        except ThrottledOpError:
+            self._may_be_there = False
+            raise
         self.znode = path.rpartition("/")[2]
         assert stat.owner_session_id is not None, "it is ephemeral"
         self.token, self.session_id = stat.czxid, stat.owner_session_id
@@ -147,9 +160,9 @@ class Place:
         """The same without waiting, and also when nobody knows whether the place was taken: done as soon as it can be."""
         if self.znode:
             delete_later(self._client, self.path)
-            return
-        # A server that is behind would not see what was made a moment ago, hence linearizable.
-        self._client.get_children_async(self._path, linearizable=True).rawlink(self._on_listed)
+        elif self._may_be_there:
+            # A server that is behind would not see what was made a moment ago, hence linearizable.
+            self._client.get_children_async(self._path, linearizable=True).rawlink(self._on_listed)
 
     def _on_listed(self, listed: AsyncResult[list[str]]) -> None:
         if isinstance(listed.exception, PASSING):

@@ -13,15 +13,19 @@ Rule: the member with the lowest name leaves last, and takes `ready` along; the 
 
 import threading
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from types import TracebackType
-from typing import TypeVar
+from typing import Any, TypeVar
 from uuid import uuid4
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.patience import admitted_in_order, patiently
+from fastzk.client.results import AsyncResult
 from fastzk.data import ZnodeStat
-from fastzk.errors import BadVersionError, ClientTimeoutError, ConnectionLoss, NodeExistsError, NoNodeError
+from fastzk.errors import BadVersionError, ClientTimeoutError, ConnectionLoss, NodeExistsError, NoNodeError, ThrottledOpError
+from fastzk.recipes.away import Pauses
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, with_parents
 
@@ -82,7 +86,7 @@ class DoubleBarrier:
         self._name = uuid4().hex
         try:
             with News() as news:
-                while not self._retry(partial(self._is_open, news)):
+                while not (yield from self._retry(partial(self._is_open, news))):
                     check_may_wait(self.client, f"not all have come to the barrier {self.path}")
                     if not (yield news, self._deadline.left_s):
                         delete_surely(self.client, self._znode, self._answer_s)
@@ -124,8 +128,8 @@ class DoubleBarrier:
     def _leave_steps(self, timeout: float | None) -> Steps[bool]:
         self._deadline = Deadline(timeout)
         self.participating = False
-        ready = self._retry(lambda: self.client.exists(self._ready, timeout=self._answer_s))
-        members = self._retry(self._members)
+        ready = yield from self._retry(lambda: self.client.exists(self._ready, timeout=self._answer_s))
+        members = yield from self._retry(self._members)
         # Who came later belongs to the next round.  Kazoo's members remove `ready` as soon as one of them leaves.
         since = self.client.last_zxid if ready is None else ready.mzxid
         others = sorted(name for name, czxid in members.items() if name != self._name and czxid <= since)
@@ -136,7 +140,7 @@ class DoubleBarrier:
         is_over = yield from self._wait_gone(others[::-1], since)
         try:
             if is_over and ready is not None:
-                self._retry(partial(self._close, ready.version))
+                yield from self._retry(partial(self._close, ready.version))
             delete_surely(self.client, self._znode, self._answer_s)
         except ClientTimeoutError:  # that the others have left is known
             self.vanish()
@@ -156,8 +160,8 @@ class DoubleBarrier:
     def _answer_s(self) -> float | None:
         return self._deadline.answer_s
 
-    def _retry(self, ask: Callable[[], _T]) -> _T:
-        """Through lost connections and sessions.  Raises ClientTimeoutError."""
+    def _retry(self, ask: Callable[[], _T]) -> Steps[_T]:
+        """Through lost connections and sessions, and a quota.  Raises ClientTimeoutError."""
 
         def ask_in_time() -> _T:
             try:
@@ -166,7 +170,8 @@ class DoubleBarrier:
                 left_until(self._deadline.servers_end)
                 raise
 
-        return self.client.retry(ask_in_time)
+        admitted = Pauses(self.client).admitted
+        return admitted(News(), f"the barrier {self.path}", self._deadline.ends, partial(self.client.retry, ask_in_time))
 
     def _watch(self, path: str, news: News) -> ZnodeStat | None:
         return self.client.exists(path, watch=news.at(self.client, path), timeout=self._answer_s)
@@ -189,11 +194,11 @@ class DoubleBarrier:
             since = 0 if ready is None else ready.mzxid
             if sum(czxid > since for czxid in self._members().values()) < self.num_clients:
                 return False
-            try:
+            try:  # to begin anew after a refusal would be to count all again, and be refused again
                 if ready is None:
-                    self.client.create(self._ready, timeout=self._answer_s)
+                    patiently(self.client.create, self._ready, timeout=self._answer_s)
                 else:
-                    self.client.set(self._ready, b"", ready.version, timeout=self._answer_s)
+                    patiently(self.client.set, self._ready, b"", ready.version, timeout=self._answer_s)
             except (NodeExistsError, NoNodeError, BadVersionError):
                 pass  # another one was faster: the next look shows it
         return True
@@ -204,9 +209,13 @@ class DoubleBarrier:
             names = set(self.client.get_children(self.path, timeout=self._answer_s)) - {_READY}
         except NoNodeError:
             return {}  # somebody has removed all of it
-        asked = [(name, self.client.exists_async(paths.join(self.path, name))) for name in names]
-        found = [(name, answer.get(timeout=self._answer_s)) for name, answer in asked]
-        return {name: stat.czxid for name, stat in found if stat is not None}
+        members = [(paths.join(self.path, name),) for name in names]
+        asked = admitted_in_order(self.client.exists_async, members, self._wait_for_answer)  # more than a quota may allow at once
+        return {name: stat.czxid for name, answer in zip(names, asked, strict=True) if (stat := answer.get()) is not None}
+
+    def _wait_for_answer(self, asked: AsyncResult[Any]) -> None:
+        with suppress(ThrottledOpError):
+            asked.get(timeout=self._answer_s)
 
     def _wait_gone(self, names: Sequence[str], since: int) -> Steps[bool]:
         """False when one of these members is still there in the end.  One that came after a zxid belongs to the next round."""
@@ -214,7 +223,7 @@ class DoubleBarrier:
             with News() as news:
                 while True:
                     news.clear()
-                    found = self._retry(partial(self._watch, path, news))
+                    found = yield from self._retry(partial(self._watch, path, news))
                     if found is None or found.czxid > since:
                         break
                     check_may_wait(self.client, f"not all have left the barrier {self.path}")

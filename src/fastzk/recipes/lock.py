@@ -20,8 +20,9 @@ written down before such a moment, and forgotten after it."""
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from types import TracebackType
-from typing import ClassVar
+from typing import ClassVar, TypeVar
 
 from fastzk.client.client import Client
 from fastzk.client.flag import seconds_for_lock
@@ -41,6 +42,7 @@ from fastzk.recipes.holding import Hold, LockLostError, LossListener, LossListen
 from fastzk.recipes.waiting import News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, checked_client, data_of, texts_of
 
+_T = TypeVar("_T")
 _WRITER, _READER = "__lock__", "__rlock__"
 # The place is no more, or nobody knows whether it is; nothing was promised yet, so another one is taken at the end of the line.
 _LOST_PLACE = (ConnectionLoss, SessionExpiredError, NoNodeError)
@@ -113,8 +115,10 @@ class Lock:
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
         """Takes the lock; gives True, or False when it is not free and blocking is False.
 
-        timeout: in seconds, for all of it.  A lost connection does not end the waiting; nor does the end of the session, but then
-        it begins anew at the end of the line.  Raises LockTimeout; CancelledError; SessionExpiredError when this thread has the
+        timeout: in seconds, for all of it.  Neither a lost connection nor a quota ends the waiting; nor does the end of the
+        session, but then it begins anew at the end of the line.
+
+        Raises LockTimeout; CancelledError; SessionExpiredError when this thread has the
         lock already and lost it meanwhile; RuntimeError when it would have to wait in a function that the client calls; and
         what a Client's calls raise."""
         if timeout is not None and timeout <= 0:
@@ -202,11 +206,11 @@ class Lock:
 
     def take(self, blocking: bool = True, ends: float | None = None) -> Steps[bool]:
         """As acquire(), in steps and until a time.monotonic(); beyond it ClientTimeoutError is raised."""
-        pauses = Pauses(self.client)
+        pauses = Pauses(self.client, blocking)
         while True:
             place = self._place = Place(self.client, self.path, self._kind, self._in_the_way, self._data)
             try:
-                if (yield from self._come_first(place, blocking, ends)):
+                if (yield from self._come_first(place, pauses, blocking, ends)):
                     self._hold = place.hold(self.path, self._listeners.tell)
                     self._hold.begin()
                     return True
@@ -238,18 +242,23 @@ class Lock:
             leave(place)
             self._place = None
 
-    def _come_first(self, place: Place, blocking: bool, ends: float | None) -> Steps[bool]:
+    def _come_first(self, place: Place, pauses: Pauses, blocking: bool, ends: float | None) -> Steps[bool]:
         """Lines up and waits; False when it would have to wait."""
-        before = place.enter(left_until(ends))
+        what = f"the lock {self.path}"
+
+        def admitted(step: Callable[[float | None], _T]) -> Steps[_T]:
+            return pauses.admitted(self.news, what, ends, lambda: step(left_until(ends)))
+
+        before = yield from admitted(place.enter)
         with self.news:
             while before is not None:
                 if not blocking:
                     return False
                 check_may_wait(self.client, f"the lock {self.path} is taken")
-                self.news.begin(f"the lock {self.path}")
-                if place.watch(before, self.news, left_until(ends)):
+                self.news.begin(what)
+                if (yield from admitted(partial(place.watch, before, self.news))):
                     yield self.news, left_until(ends)
-                before = place.look(self.news, left_until(ends))
+                before = yield from admitted(partial(place.look, self.news))
         return True
 
     def _late(self, timeout: float | None) -> LockTimeout:

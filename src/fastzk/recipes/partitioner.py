@@ -39,7 +39,8 @@ from fastzk.client.client import Client
 from fastzk.client.flag import Flag
 from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState
-from fastzk.errors import CancelledError, SessionExpiredError
+from fastzk.errors import CancelledError, SessionExpiredError, ThrottledOpError
+from fastzk.recipes.away import THROTTLED_S, tell_throttled
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, wait_through
 from fastzk.recipes.znodes import Identifier, data_of, delete_later, delete_surely, with_parents
@@ -241,7 +242,13 @@ class SetPartitioner:
         while True:
             with self._guard:
                 self._has_changed = False
-            names = self._client.retry(self._client.get_children, self._party, self._on_members)
+            try:
+                names = self._client.retry(self._client.get_children, self._party, self._on_members)
+            except ThrottledOpError as error:
+                tell_throttled(error, self._client)
+                if self._wait_for(self._news, lambda: self.failed, THROTTLED_S):
+                    return []
+                continue
             if self._znode.rpartition("/")[2] not in names:
                 raise SessionExpiredError(f"{self._znode} is gone")
             if not self._wait_for(self._news, lambda: self._has_changed or self.failed, self._time_boundary) or self.failed:

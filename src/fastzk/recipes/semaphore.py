@@ -15,6 +15,7 @@ end of his session cannot make one too many."""
 
 import threading
 import time
+from functools import partial
 from types import TracebackType
 from uuid import uuid4
 
@@ -103,14 +104,14 @@ class Semaphore:
     def _take(self, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
         """tried: takes the path of each lease before it is asked for."""
         line = Lock(self.client, self._line_path, self._identifier)
-        pauses = Pauses(self.client)
+        pauses, what = Pauses(self.client, blocking), f"a lease of {self.path}"
         try:
             self._waiting.add(line)
             while True:
                 try:
-                    self._agree(ends)
+                    yield from pauses.admitted(line.news, what, ends, partial(self._agree, ends))
                     is_first = yield from (line.take(blocking, ends) if blocking else self._try_line(line))
-                    is_taken = is_first and (yield from self._wait_for_lease(line, tried, blocking, ends, owner))
+                    is_taken = is_first and (yield from self._wait_for_lease(line, pauses, tried, blocking, ends, owner))
                     line.give_back()
                     return is_taken
                 except (ConnectionLoss, SessionExpiredError, NoNodeError) as error:
@@ -118,7 +119,7 @@ class Semaphore:
                         raise
                 self._abandon(tried)
                 line.abandon()
-                yield from pauses.pause(line.news, f"a lease of {self.path}", ends)
+                yield from pauses.pause(line.news, what, ends)
         except BaseException:  # Ctrl-C, or the end of a lead: the caller does not know of a lease
             self._abandon(tried)
             line.abandon()
@@ -214,23 +215,30 @@ class Semaphore:
         finally:
             steps.close()
 
-    def _wait_for_lease(self, line: Lock, tried: list[str], blocking: bool, ends: float | None, owner: object) -> Steps[bool]:
+    def _wait_for_lease(
+        self, line: Lock, pauses: Pauses, tried: list[str], blocking: bool, ends: float | None, owner: object
+    ) -> Steps[bool]:
         """As the first in the line.  False when none is free and nobody is to wait."""
+        what = f"a lease of {self.path}"
+
+        def taken() -> list[str]:
+            watch = line.news.at(self.client, self.path) if blocking else None
+            return self.client.get_children(self.path, watch=watch, timeout=left_until(ends))
+
         with line.news:
             while True:
-                line.news.begin(f"a lease of {self.path}")
-                watch = line.news.at(self.client, self.path) if blocking else None
-                taken = self.client.get_children(self.path, watch=watch, timeout=left_until(ends))
-                if len(taken) < self.max_leases:
+                line.news.begin(what)
+                if len((yield from pauses.admitted(line.news, what, ends, taken))) < self.max_leases:
                     tried.append(paths.join(self.path, uuid4().hex))
-                    self._make_lease(line, tried[-1], left_until(ends), owner)
+                    yield from pauses.admitted(line.news, what, ends, lambda: self._make_lease(line, tried[-1], ends, owner))
                     return True
                 if not blocking:
                     return False
                 check_may_wait(self.client, f"all leases of {self.path} are taken")
                 yield line.news, left_until(ends)
 
-    def _make_lease(self, line: Lock, path: str, timeout_s: float | None, owner: object) -> None:
+    def _make_lease(self, line: Lock, path: str, ends: float | None, owner: object) -> None:
+        timeout_s = left_until(ends)
         session_id = self.client.session_id
         transaction = self.client.transaction()
         transaction.check(line.znode, ANY_VERSION)

@@ -121,7 +121,7 @@ class Taker:
         """Reserves the first item that is free and gives it; the same one again until it is consumed, released or lost.
 
         timeout: how long to wait for one, in seconds; None is for ever.  Gives None when there was none.  Raises ConnectionLoss
-        when that time is over without a server."""
+        when that time is over without a server, and ThrottledOpError when a quota has allowed no look by then."""
         self._deadline = Deadline(timeout)
         pauses = Pauses(self.client)
         with self._news:
@@ -134,9 +134,9 @@ class Taker:
                     continue
                 except ClientTimeoutError as error:
                     raise ConnectionLoss(f"the server does not answer, so nobody knows what is in {self.path}") from error
-                except ConnectionLoss as loss:
+                except PASSING as loss:
                     try:
-                        yield from pauses.pause(self._news, f"an item of {self.path}", self._deadline.ends)
+                        yield from pauses.after(loss, self._news, f"an item of {self.path}", self._deadline.ends)
                     except ClientTimeoutError:
                         raise loss from None  # nobody has seen that the queue is empty
 

@@ -1,5 +1,6 @@
 """What the recipes have in common: reading what others say of themselves, making with parents, and deleting for sure."""
 
+import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
 from numbers import Integral, Real
@@ -7,15 +8,18 @@ from typing import Any, TypeVar
 
 from fastzk import paths
 from fastzk.client.client import Client
+from fastzk.client.holder import Calls
 from fastzk.client.results import AsyncResult
 from fastzk.client.values import is_async
 from fastzk.defs import ClientState
-from fastzk.errors import NoNodeError, SessionExpiredError
+from fastzk.errors import NoNodeError, SessionExpiredError, ThrottledOpError
 from fastzk.recipes.away import PASSING, again_after
 
 _T = TypeVar("_T")
 _NUMBERS: dict[type, type] = {int: Integral, float: Real}
 Identifier = str | bytes | None  # what somebody says of himself
+# By client, the znodes that it would have deleted by now but for a quota.
+_owed: weakref.WeakKeyDictionary[Calls, set[str]] = weakref.WeakKeyDictionary()
 
 
 def checked_client(client: Client) -> Client:
@@ -84,8 +88,23 @@ def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> 
 def delete_later(client: Client, path: str) -> None:
     """Deletes a znode as soon as that can be, without waiting; one that is not there any more is no fault."""
 
-    def on_tried(tried: AsyncResult[Any]) -> None:
-        if isinstance(tried.exception, PASSING):
-            again_after(tried.exception, client, partial(delete_later, client, path))
+    client._unchecked.delete_async(path).on_failure(partial(_on_tried, client, path))
 
-    client._unchecked.delete_async(path).on_failure(on_tried)
+
+def _on_tried(client: Client, path: str, tried: AsyncResult[Any]) -> None:
+    if isinstance(tried.exception, ThrottledOpError):
+        _owed.setdefault(client._unchecked, set()).add(path)
+    else:
+        _owed.get(client._unchecked, set()).discard(path)
+    if isinstance(tried.exception, PASSING):
+        again_after(tried.exception, client, partial(_delete_again, client, path))
+
+
+def _delete_again(client: Client, path: str) -> None:
+    client._unchecked.delete_async(path).rawlink(partial(_on_tried, client, path))
+
+
+def owes_deletes(client: Client, parent: str) -> bool:
+    """True while a quota keeps a client from deleting a child of this znode."""
+    owed = tuple(_owed.get(client._unchecked, ()))  # at once: the callback thread changes it
+    return any(paths.join(parent, path.rpartition("/")[2]) == path for path in owed)

@@ -2,13 +2,13 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Coroutine
-from contextlib import suppress
 from typing import Any
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
-from fastzk.errors import ConnectionLoss
+from fastzk.errors import ConnectionLoss, ThrottledOpError
 from fastzk.recipes.aio.recipe import Recipe, awaited, go, single, until_back
+from fastzk.recipes.away import THROTTLED_S, tell_throttled
 from fastzk.recipes.queue import Item
 from fastzk.recipes.taking import Taker
 
@@ -95,12 +95,16 @@ class LockingQueue(Recipe[recipes.LockingQueue]):
                 self._recipe.takers.abandon(taker)  # awaits nothing: the event loop may be about to end
 
     async def _consume(self, taker: Taker) -> None:
-        """A loop that goes on waits for a server."""
+        """A loop that goes on waits for a server, and for a quota."""
         while True:
-            with suppress(ConnectionLoss):
+            try:
                 await self._call(self._recipe.takers.finish_own, taker, Taker.consume)
                 return
-            await until_back(self.client)
+            except ConnectionLoss:
+                await until_back(self.client)
+            except ThrottledOpError as error:
+                tell_throttled(error, self.client.blocking)
+                await asyncio.sleep(THROTTLED_S)
 
 
 def _caller() -> object:
