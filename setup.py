@@ -67,7 +67,7 @@ def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
             [str(path)],
             include_dirs=sorted({str(header.parent) for header in headers}),
             depends=["setup.py", *map(str, headers)],  # other flags are a reason to compile anew
-            extra_compile_args=["-std=gnu11", *WARNINGS, *FLAGS[MODE], *flags],
+            extra_compile_args=["-std=gnu23", *WARNINGS, *FLAGS[MODE], *flags],
             extra_link_args=["-fsanitize=address,undefined"] if MODE == "asan" else [],
         )
         for path in paths

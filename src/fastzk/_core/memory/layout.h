@@ -1,7 +1,7 @@
 /* The structures that processes share: the arena, and the records that move between processes and into the log.
  *
  * Rules: fixed widths, little-endian, offsets and never pointers; one writer per cache line; whoever changes a
- * structure changes its _Static_assert, the format document and, for what is stored, the version.
+ * structure changes its static_assert, the format document and, for what is stored, the version.
  *
  * The arena is one memory region.  A ref is an offset in granules of 16 bytes; 0 is none.  The engine is its only
  * writer (Z7); readers map it read-only, take no lock, and check the sequence counter afterwards (arena.pxd). */
@@ -94,16 +94,16 @@ typedef struct {
     ref_t past;                      /* past_t of late_entries.pxd: the rules that hold, and what is remembered of what is over */
 } arena_header_t;
 
-_Static_assert(sizeof(arena_header_t) <= PAGE, "the header is the first page");
-_Static_assert(offsetof(arena_header_t, sequence) == 64, "the readers' line starts at 64");
-_Static_assert(offsetof(arena_header_t, znode_count) == 128, "the readers' line is one line");
+static_assert(sizeof(arena_header_t) <= PAGE, "the header is the first page");
+static_assert(offsetof(arena_header_t, sequence) == 64, "the readers' line starts at 64");
+static_assert(offsetof(arena_header_t, znode_count) == 128, "the readers' line is one line");
 
 /* Milliseconds since 1970 in six bytes: until the year 10889. */
 typedef struct __attribute__((packed)) {
     uint64_t ms : 48;
 } time48_t;
 
-_Static_assert(sizeof(time48_t) == 6, "a time has six bytes");
+static_assert(sizeof(time48_t) == 6, "a time has six bytes");
 
 /* time->ms, loaded in the pieces that it is stored in: one load of eight bytes would wait until those have reached the cache. */
 static inline uint64_t time48_ms(const time48_t *time) {
@@ -155,7 +155,7 @@ typedef struct {
     char path[];
 } znode_t;
 
-_Static_assert(offsetof(znode_t, path) == 92, "a znode's path follows its fields at 92");
+static_assert(offsetof(znode_t, path) == 92, "a znode's path follows its fields at 92");
 
 /* A parent's children, in no order; a child's place in it is its `sibling`. */
 typedef struct {
@@ -189,7 +189,7 @@ typedef struct {
     ref_t results;    /* results_t, 0 = this session's results are not remembered */
 } session_t;
 
-_Static_assert(sizeof(session_t) == 80, "session_t has no holes");
+static_assert(sizeof(session_t) == 80, "session_t has no holes");
 
 /* The results of a session's last writes, so that a client may ask again on another connection (Z10). */
 typedef struct {
@@ -256,7 +256,7 @@ typedef struct {
     char body[];
 } entry_t;
 
-_Static_assert(offsetof(entry_t, body) == 48, "an entry's body begins at 48");
+static_assert(offsetof(entry_t, body) == 48, "an entry's body begins at 48");
 
 /* Rules that change what an entry does hold from an OPCODE_RULES on, which a leader proposes once all members know them.  So logs
  * of earlier versions replay as they did, and nodes of two versions agree.
@@ -290,7 +290,7 @@ enum {
     BLOCK_MEMBERS = 1, /* its first entry is OPCODE_MEMBERS: a membership that is in force from here on */
 };
 
-_Static_assert(offsetof(block_t, entries) == 64, "a block's entries begin at 64");
+static_assert(offsetof(block_t, entries) == 64, "a block's entries begin at 64");
 
 /* One item of a commit batch, from the engine to a worker; its body follows, then zeros up to size. */
 typedef struct {
@@ -309,7 +309,7 @@ typedef struct {
     char body[];
 } item_t;
 
-_Static_assert(offsetof(item_t, body) == 56, "an item's body begins at 56");
+static_assert(offsetof(item_t, body) == 56, "an item's body begins at 56");
 
 enum {
     ITEM_RESULT = 1,  /* a write of this worker's connection has been applied */
@@ -329,7 +329,7 @@ typedef struct {
     uint64_t round;       /* STATUS: the round that begins; WRITES: the round they were sent in */
 } link_t;
 
-_Static_assert(sizeof(link_t) == 40, "link_t has no holes");
+static_assert(sizeof(link_t) == 40, "link_t has no holes");
 
 enum {
     LINK_HELLO = 1,   /* worker: here I am */

@@ -105,15 +105,15 @@ typedef struct __attribute__((packed)) {
     uint64_t session_id;
 } part_record_t;
 
-_Static_assert(sizeof(part_record_t) == 16, "part_record_t");
-_Static_assert(sizeof(vector_record_t) == 8, "vector_record_t");
-_Static_assert(sizeof(session_record_t) == 72, "session_record_t");
-_Static_assert(sizeof(result_record_t) == 12, "result_record_t");
-_Static_assert(sizeof(znode_record_t) == 28, "znode_record_t");
-_Static_assert(sizeof(changed_part_t) == 20, "changed_part_t");
-_Static_assert(sizeof(parent_part_t) == 16, "parent_part_t");
-_Static_assert(sizeof(ephemerals_record_t) == 8, "ephemerals_record_t");
-_Static_assert(sizeof(past_record_t) == 16, "past_record_t");
-_Static_assert(sizeof(room_part_t) == 16, "room_part_t");
+static_assert(sizeof(part_record_t) == 16, "part_record_t");
+static_assert(sizeof(vector_record_t) == 8, "vector_record_t");
+static_assert(sizeof(session_record_t) == 72, "session_record_t");
+static_assert(sizeof(result_record_t) == 12, "result_record_t");
+static_assert(sizeof(znode_record_t) == 28, "znode_record_t");
+static_assert(sizeof(changed_part_t) == 20, "changed_part_t");
+static_assert(sizeof(parent_part_t) == 16, "parent_part_t");
+static_assert(sizeof(ephemerals_record_t) == 8, "ephemerals_record_t");
+static_assert(sizeof(past_record_t) == 16, "past_record_t");
+static_assert(sizeof(room_part_t) == 16, "room_part_t");
 
 #endif
