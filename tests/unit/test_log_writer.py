@@ -405,3 +405,15 @@ def test_a_directory_that_is_gone_is_an_error_not_a_loss(log: SegmentLog, tmp_pa
     assert writer.error is not None
     with pytest.raises(LogFailed):
         writer.close()
+
+
+LEFT_OPEN = """
+import sys
+from fastzk.storage.disk import RealDisk
+from fastzk.storage.log import LogWriter, SegmentLog
+writer = LogWriter(SegmentLog.open(RealDisk(), sys.argv[1]))
+"""
+
+
+def test_a_program_ends_though_it_has_not_closed_its_log(tmp_path: Path) -> None:
+    subprocess.run([sys.executable, "-c", LEFT_OPEN, tmp_path], check=True, timeout=20)

@@ -8,6 +8,10 @@ Rule: the thread touches no Python object but the connection to the leader insid
 Rule: after the first error it does nothing more, for good: what a failed sync left on the disk is unknown.
 Rule: what `lock` guards is touched only under it; the tail only by the thread, once it runs."""
 
+import atexit
+import os
+from weakref import WeakSet
+
 cimport cython
 from cpython.buffer cimport PyBUF_SIMPLE, PyBuffer_Release, PyObject_GetBuffer
 from fastzk._core.memory.layout cimport BLOCK_MAGIC, FZ_ASSERT, block_t
@@ -357,6 +361,7 @@ cdef class Appender:
     cdef bint is_closing
     cdef str directory
     cdef AckSender acks
+    cdef object __weakref__
     cdef readonly int fd                # an eventfd: written to when take() has something to say
 
     def __cinit__(self, str directory, uint64_t segment, uint64_t offset, uint64_t file_size, tuple end,
@@ -385,6 +390,7 @@ cdef class Appender:
         if code != 0:
             raise OSError(code, "cannot start the log thread")
         self.is_running = True
+        _made.add(self)
 
     def __dealloc__(self):
         if self.is_running:
@@ -555,6 +561,17 @@ cdef class Appender:
         self.is_running = False
         with nogil:
             pthread_join(self.thread, NULL)
+
+
+_made = WeakSet()
+os.register_at_fork(after_in_child=_made.clear)     # their threads are not there
+
+
+@atexit.register
+def _close_all():
+    """Later a thread that asks for the GIL stands still for ever, and so would who waits for its end."""
+    for appender in list(_made):
+        appender.close()
 
 
 cdef op_t *op_append(payload) except NULL:
