@@ -168,6 +168,13 @@ def test_wrong_arguments_of_a_transaction_are_named_at_once(client: Client) -> N
 # ---- who may do what
 
 
+def test_what_is_read_is_found_in_a_set_of_its_equals(client: Client) -> None:
+    client.create("/a")
+    (entry,), stat = client.get_acls("/a")
+    for each in (entry, entry.id, stat):
+        assert each in {type(each)(*each)}
+
+
 def test_acls_are_read_and_changed(client: Client, kazoo: KazooClient) -> None:
     client.create("/a")
     acl, stat = client.get_acls("/a")

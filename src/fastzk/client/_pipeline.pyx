@@ -28,6 +28,8 @@ from fastzk.wire.jute import RecordError
 from fastzk.wire.records import MultiResult, decode_reply
 
 cdef extern from "Python.h":
+    ctypedef struct PyTupleObject:
+        Py_hash_t ob_hash
     object PyType_GenericAlloc(type kind, Py_ssize_t count)
     void PyObject_GC_UnTrack(void *it) noexcept
     object PyUnicode_DecodeUTF8(const char *at, Py_ssize_t size, const char *errors)
@@ -308,7 +310,7 @@ cdef object _results(jute_t *reader):
         else:
             reader.failed = True
             return None
-        result = PyType_GenericAlloc(_MultiResult, 3)
+        result = _new_tuple(_MultiResult, 3)
         _put(result, 0, op)
         _put(result, 1, err)
         _put(result, 2, value)
@@ -391,8 +393,8 @@ cdef object _acls(jute_t *reader):
 
 
 cdef object _acl(jute_t *reader):
-    cdef object entry = PyType_GenericAlloc(_ACL, 2)
-    cdef object identity = PyType_GenericAlloc(_Id, 2)
+    cdef object entry = _new_tuple(_ACL, 2)
+    cdef object identity = _new_tuple(_Id, 2)
     _put(entry, 0, jute_int(reader))
     _put(entry, 1, identity)
     _put(identity, 0, _any_text(reader))
@@ -405,7 +407,7 @@ cdef object _stat(jute_t *reader):
     if reader.failed or jute_left(reader) < 68:
         reader.failed = True
         return None
-    stat = PyType_GenericAlloc(_ZnodeStat, 11)
+    stat = _new_tuple(_ZnodeStat, 11)
     _put(stat, 0, jute_long(reader))
     _put(stat, 1, jute_long(reader))
     _put(stat, 2, jute_long(reader))
@@ -419,6 +421,13 @@ cdef object _stat(jute_t *reader):
     _put(stat, 10, jute_long(reader))
     PyObject_GC_UnTrack(<void *>stat)  # as of a pair
     return stat
+
+
+cdef inline object _new_tuple(type kind, Py_ssize_t count):
+    """A named tuple for _put() to fill."""
+    made = PyType_GenericAlloc(kind, count)
+    (<PyTupleObject *>made).ob_hash = -1    # not known yet; Python would take the 0 for it
+    return made
 
 
 cdef inline int _put(object stat, Py_ssize_t index, number) except -1:
