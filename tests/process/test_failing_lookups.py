@@ -12,6 +12,7 @@ import pytest
 from fastzk import Client
 from fastzk.storage.stored_state import StateDamaged, read_state
 from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from support.command import PROGRAM
 from support.faults import ORDINARY, Faults
 
 pytestmark = pytest.mark.process
@@ -100,6 +101,22 @@ def test_an_export_takes_no_directory_for_new_that_holds_something(scene: tuple[
     faults.end()
     assert f"{target}: Input/output error" in done.stderr
     assert [each.name for each in target.iterdir()] == ["log.1"]
+
+
+@pytest.mark.parametrize(
+    ("name", "line"),
+    [
+        ("ca.key", "cert node one --dir {}"),
+        ("ca.key", "cert ca --renew --dir {}"),
+        ("ca.crt", "cert ca --renew --dir {}"),
+        ("version-2", "import-zookeeper {} --check"),
+    ],
+)
+def test_a_command_names_the_file_that_it_cannot_look_up(tmp_path: Path, shim: Path, name: str, line: str) -> None:
+    assert run(PROGRAM, "cert", "ca", "--dir", tmp_path).returncode == 0
+    (fault := tmp_path / "fault").write_text(f"stat /{name} {errno.EIO} 0\n")
+    done = run("env", f"LD_PRELOAD={shim}", f"FASTZK_FAULT={fault}", PROGRAM, *line.format(tmp_path).split())
+    assert f"{name}: Input/output error" in done.stderr
 
 
 @pytest.mark.parametrize("part", ["log", "snapshots/"])

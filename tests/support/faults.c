@@ -16,7 +16,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-static __thread int is_inside;
+static thread_local int is_inside;
 static long seen;
 
 enum { HANG = -2 };
@@ -95,6 +95,10 @@ WITH_FD(ftruncate64, (int fd, off64_t size), (fd, size))
 JUDGED(int, rename, (const char *old, const char *new), (old, new), judge_path("rename", new))
 JUDGED(int, stat64, (const char *path, struct stat64 *into), (path, into), judge_path("stat", path))
 JUDGED(int, lstat64, (const char *path, struct stat64 *into), (path, into), judge_path("stat", path))
+/* The same two, as a Python calls them that was built for a C library before 2.33: conda's and uv's. */
+int __xstat64(int version, const char *path, struct stat64 *into) { return stat64(path, into); }
+int __lxstat64(int version, const char *path, struct stat64 *into) { return lstat64(path, into); }
+JUDGED(ssize_t, preadv64, (int fd, const struct iovec *into, int count, off64_t at), (fd, into, count, at), judge("read", fd))
 JUDGED(ssize_t, pread64, (int fd, void *into, size_t size, off64_t at), (fd, into, size, at), judge("read", fd))
 JUDGED(ssize_t, preadv64v2, (int fd, const struct iovec *into, int count, off64_t at, int flags), (fd, into, count, at, flags),
        judge("read", fd))

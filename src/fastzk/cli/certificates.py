@@ -23,6 +23,7 @@ import click
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.cli.files import replacing
 from fastzk.node.security.certificates import subject_name
+from fastzk.storage.disk import RealDisk
 from fastzk.storage.syncing import sync
 from fastzk.text_files import password_bytes_of
 
@@ -120,7 +121,7 @@ def _sign(
 ) -> None:
     """Makes what the authority in the directory signs."""
     directory = wanted.directory
-    if not (directory / "ca.key").exists():
+    if not _is_there(directory / "ca.key"):
         raise click.ClickException(f"{directory / 'ca.key'} is not there; `fastzk cert ca --dir {directory}` makes an authority")
     authority = _Pair(library, wanted._replace(is_renewed=True), "ca")
     if not authority.chain:
@@ -136,6 +137,11 @@ def _sign(
     pair.write(connection, made, authority.chain, f"for {who}")
 
 
+def _is_there(path: Path) -> bool:
+    """Raises OSError when that cannot be told, where Path.exists() says no."""
+    return RealDisk().exists(str(path))
+
+
 class _Pair:
     """A key, which is there or is new, and the certificate that it has, with those behind it.
 
@@ -149,15 +155,15 @@ class _Pair:
         self.chain: list[x509.Certificate] = []
         if self._is_new:
             for path in (self.path("key"), self.path("crt")):
-                if path.exists():
+                if _is_there(path):
                     text = "--renew makes a new certificate for its key; if that was stolen, refuse it, and remove its files first"
                     raise click.ClickException(f"{path} is there, and stays as it is; {text}")
             self.key: Key = library.new_key(wanted.is_rsa)
             return
-        if not self.path("key").exists():
+        if not _is_there(self.path("key")):
             raise click.ClickException(f"{self.path('key')} is not there, so there is nothing to renew; without --renew it is made")
         self.key = self._read("key", self._read_key)
-        if self.path("crt").exists():
+        if _is_there(self.path("crt")):
             self.chain = self._read("crt", library.read_chain)
             if self.chain[0].public_key() != self.key.public_key():
                 raise click.ClickException(f"{self.path('crt')} is the certificate of another key than {self.path('key')}")

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fastzk.storage.broken_links import broken_link
+from fastzk.storage.disk import RealDisk
 
 VERSION_NAME = "version-2"
 _KINDS = {"snapshot": re.compile(r"snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?"), "log": re.compile(r"log\.([0-9a-f]{1,16})")}
@@ -88,7 +89,8 @@ def _is_written(link: Path) -> bool:
 def _version_dir(path: str) -> Path:
     if broken := broken_link(Path(path, VERSION_NAME)):
         raise FileNotFoundError(broken)
-    return Path(path, VERSION_NAME) if Path(path, VERSION_NAME).is_dir() else Path(path)
+    below = Path(path, VERSION_NAME)
+    return below if RealDisk().exists(str(below)) and below.is_dir() else Path(path)  # is_dir() hides why it cannot be told
 
 
 def _named(place: Path, kind: str) -> list[tuple[int, str]]:
