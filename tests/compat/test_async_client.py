@@ -381,11 +381,14 @@ def test_a_client_that_is_forgotten_ends(native_hosts: tuple[str, str]) -> None:
         await client.exists("/", watch=lambda event: None)
         return weakref.ref(client)
 
-    def live() -> None:
+    def live(told: pytest.WarningsRecorder) -> weakref.ref[AsyncClient]:
         client = asyncio.run(story())
         # Its own threads may hold it for a moment, while they tell it something.
-        wait_for(lambda: gc.collect() >= 0 and client() is None, WAIT_S, "the client to be gone")
+        wait_for(lambda: gc.collect() >= 0 and len(told), WAIT_S, "a warning")
+        return client
 
-    with pytest.warns(ResourceWarning, match="was forgotten"):
-        live()
+    with pytest.warns(ResourceWarning, match="was forgotten") as told:
+        client = live(told)
+    told.clear()  # a warning that is kept holds its source
+    wait_for(lambda: gc.collect() >= 0 and client() is None, WAIT_S, "the client to be gone")
     wait_for(lambda: len(own_threads()) <= len(threads), WAIT_S, f"the threads to end: {own_threads()}")

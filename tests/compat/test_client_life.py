@@ -21,6 +21,7 @@ from fastzk.errors import (
 )
 from fastzk.testing.ensemble import wait_for
 from support.engine import TinyEngine
+from support.forking import fork
 
 WAIT_S = 20.0
 
@@ -28,7 +29,7 @@ WAIT_S = 20.0
 def test_a_forked_process_is_told_to_make_its_own(engine: TinyEngine) -> None:
     with Client(engine.native_host) as client:
         client.create("/a")
-        pid = os.fork()
+        pid = fork()
         if pid == 0:
             status = 1
             try:

@@ -33,6 +33,7 @@ from fastzk.recipes import (
     aio,
 )
 from fastzk.testing.ensemble import wait_for
+from support.forking import fork
 
 WAIT_S = 20.0
 
@@ -381,7 +382,7 @@ def test_a_forked_process_holds_nothing(clients: Clients) -> None:
     items.put(b"x")
     assert (items.get(WAIT_S), share.wait_for_acquire(WAIT_S)) == (b"x", True)
     with lock, leases:
-        if (pid := os.fork()) == 0:
+        if (pid := fork()) == 0:
             status = 1
             try:
                 for ask in (lock.acquire, items.get, lambda: share.acquired):
@@ -398,7 +399,7 @@ def test_a_forked_process_holds_nothing(clients: Clients) -> None:
 def test_a_forked_process_is_told_once_that_its_copy_of_a_tree_stands_still(clients: Clients) -> None:
     clients[0].create("/tree", b"then")
     with recipes.TreeCache(clients[0], "/tree") as tree:
-        if (pid := os.fork()) == 0:
+        if (pid := fork()) == 0:
             status = 1
             try:
                 with pytest.warns(RuntimeWarning, match="stays as it was when this process was forked") as told:
@@ -412,7 +413,7 @@ def test_a_forked_process_is_told_once_that_its_copy_of_a_tree_stands_still(clie
 def test_a_forked_process_may_close_its_copy_of_a_tree(clients: Clients) -> None:
     clients[0].create("/tree", b"then")
     with recipes.TreeCache(clients[0], "/tree") as tree:
-        if (pid := os.fork()) == 0:
+        if (pid := fork()) == 0:
             status = 1
             try:
                 tree.close()

@@ -185,7 +185,8 @@ def test_a_lease_is_one_holders_until_its_end(connect: Connect, place: str) -> N
 def test_several_leases_have_so_many_holders(connect: Connect, place: str) -> None:
     hour = datetime.timedelta(hours=1)
     client = connect()
-    got = [bool(client.MultiNonBlockingLease(2, f"{place}/leases", hour, identifier=f"holder {n}")) for n in range(3)]
+    now = datetime.datetime(2030, 1, 1)  # kazoo's own clock is a deprecated call
+    got = [bool(client.MultiNonBlockingLease(2, f"{place}/leases", hour, f"holder {n}", utcnow=lambda: now)) for n in range(3)]
     assert got == [True, True, False]
 
 

@@ -29,6 +29,7 @@ from fastzk.errors import ClientTimeoutError, ConfigurationError, SessionClosedR
 from fastzk.testing.ensemble import Ensemble, Node, free_ports, monitored, wait_for
 from support.certificates import Authority, Certificate, has_openssl
 from support.command import environment, fastzk
+from support.forking import fork
 from support.recorder import Recorder
 
 pytestmark = [
@@ -262,7 +263,7 @@ def test_a_forked_process_does_not_keep_it_open(site: Site) -> None:
     client = Client(site.hosts, **site.files())
     client.start()
     threads = threading.active_count()
-    child = os.fork()
+    child = fork()
     if not child:
         signal.pause()
         os._exit(0)

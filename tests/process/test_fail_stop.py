@@ -280,7 +280,8 @@ def test_what_a_full_disk_lacks_keeps_its_backup_from_being_sent_by_http(disk: P
         assert writer.write(3)
         with pytest.raises(urllib.error.HTTPError, match="503") as refused:
             urllib.request.urlopen(request, timeout=2 * SECONDS)
-        assert b"the newest writes would be missing; ask another node" in refused.value.read()
+        with refused.value as answer:
+            assert b"the newest writes would be missing; ask another node" in answer.read()
         faults[node.number - 1].end()
         with urllib.request.urlopen(request, timeout=2 * SECONDS) as answer:
             assert int(answer.headers["last_zxid"], 16) >= writer.client.exists(writer.acknowledged[-1]).czxid

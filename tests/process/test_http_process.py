@@ -60,7 +60,8 @@ class Site:
             with urllib.request.urlopen(request, timeout=SECONDS) as answer:
                 return answer.status, answer.read(), answer.headers
         except urllib.error.HTTPError as error:
-            return error.code, error.read(), error.headers
+            with error:
+                return error.code, error.read(), error.headers
 
     def command(self, number: int, name: str) -> dict[str, object]:
         """What a command tells."""
@@ -293,8 +294,9 @@ def test_inside_tls_a_certificate_is_asked_for_and_counts(tmp_path: Path, disk: 
     with ensemble:
         with urllib.request.urlopen(f"http://127.0.0.1:{metrics}/metrics", timeout=SECONDS) as answer:
             assert b"znode_count" in answer.read()
-        with pytest.raises(urllib.error.HTTPError, match="404"):
+        with pytest.raises(urllib.error.HTTPError, match="404") as refused:
             urllib.request.urlopen(f"http://127.0.0.1:{metrics}/commands/ruok", timeout=SECONDS)
+        refused.value.close()
         with pytest.raises((urllib.error.URLError, OSError)):
             urllib.request.urlopen(f"https://localhost:{admin}/", timeout=SECONDS, context=context)
         context.load_cert_chain(client.certificate, client.key)

@@ -8,6 +8,7 @@ import json
 import re
 import shutil
 import subprocess
+import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -55,8 +56,12 @@ class Scraped:
     def ask(self, what: str, **arguments: str) -> Any:
         """What its API answers."""
         url = f"http://127.0.0.1:{self.port}/api/v1/{what}?{urllib.parse.urlencode(arguments)}"
-        with urllib.request.urlopen(url, timeout=SECONDS) as answer:
-            told = json.load(answer)
+        try:
+            with urllib.request.urlopen(url, timeout=SECONDS) as answer:
+                told = json.load(answer)
+        except urllib.error.HTTPError as refused:  # as while it starts
+            refused.close()
+            raise
         assert told["status"] == "success", told
         return told["data"]
 

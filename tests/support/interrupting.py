@@ -1,5 +1,8 @@
-"""Ctrl-C at a chosen one of all moments at which Python can raise it: where a function begins, and where one of C returns."""
+"""Ctrl-C at a chosen one of all moments at which Python can raise it: where a function begins, and where one of C returns.
 
+Not so the `__enter__` of a `with`: Python looks for no signal behind that call (gh-148874), as real ones show in test_flag.py."""
+
+import dis
 import gc
 import itertools
 import sys
@@ -23,6 +26,10 @@ def comes_back(function: Callable[[], object], timeout_s: float) -> bool:
     return not thread.is_alive()
 
 
+def _enters_with(frame: FrameType) -> bool:
+    return frame.f_code.co_code[frame.f_lasti - 2] == dis.opmap["LOAD_SPECIAL"]
+
+
 def interrupted_in(function: Callable[[], object], moment: int) -> list[str]:
     """The functions that were running then, from the outermost below this one; none when it has fewer moments.
 
@@ -32,6 +39,8 @@ def interrupted_in(function: Callable[[], object], moment: int) -> list[str]:
 
     def on_event(frame: FrameType, event: str, argument: object) -> None:
         if event not in ("call", "c_return") or frame.f_code.co_filename == __file__:
+            return
+        if event == "c_return" and _enters_with(frame):
             return
         codes = [each.f_code for each, _ in traceback.walk_stack(frame)]
         if _START in codes or any(code.co_name in ("__del__", "_remove") for code in codes) or next(moments) != moment:

@@ -73,7 +73,8 @@ class Replica:
             with urllib.request.urlopen(request, timeout=WAIT_S) as answer:
                 return str(answer.read().decode().strip())
         except urllib.error.HTTPError as refused:
-            raise RuntimeError(f"{query}: {refused.read().decode()}") from None
+            with refused:
+                raise RuntimeError(f"{query}: {refused.read().decode()}") from None
 
     def is_ready(self) -> bool:
         """True when it answers."""

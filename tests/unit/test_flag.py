@@ -1,6 +1,8 @@
 """Goal: a Flag is what threading.Event is, and a thread that is interrupted at it keeps no other from using it."""
 
 import itertools
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -45,3 +47,23 @@ def test_an_interrupted_thread_keeps_nobody_from_it() -> None:
         assert comes_back(use, WAIT_S), stack
         assert flag.is_set()
     assert moment >= 8
+
+
+SIGNALLED = """
+import signal, threading
+lock = threading.Lock()
+signal.signal(signal.SIGALRM, signal.default_int_handler)
+for _ in range(500):
+    try:
+        signal.setitimer(signal.ITIMER_REAL, 0.0002)
+        while True:
+            with lock:
+                pass
+    except KeyboardInterrupt:
+        assert not lock.locked()
+"""
+
+
+def test_a_signal_never_comes_between_a_lock_and_its_with() -> None:
+    """The client and its recipes count on it.  In Python 3.14 one does."""
+    subprocess.run([sys.executable, "-I", "-c", SIGNALLED], check=True, timeout=60)
