@@ -41,7 +41,7 @@ def commit(root: Path = ROOT) -> str:
     try:
         head, changes = git("rev-parse", "--short=12", "HEAD"), git("diff", "HEAD", "--", *SOURCES)
         return head + (f"+{hashlib.sha256(changes.encode()).hexdigest()[:6]}" if changes else "")
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
 
 
@@ -68,7 +68,7 @@ def java_version() -> str:
     """`17.0.15` or alike; `none` without a Java."""
     try:
         told = subprocess.run(["java", "-version"], check=True, capture_output=True, text=True).stderr
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return "none"
     found = re.search(r'version "([^"]+)"', told)
     return found[1] if found else "unknown"

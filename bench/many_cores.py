@@ -6,8 +6,6 @@ Three nodes on hosts of their own, clients elsewhere.  Each process has a core, 
 that has come since its last turn, and what comes of that leaves at the end.  The leader makes a block of all writes that wait, and
 the next one when that is committed.  Not there: what processes do to each other's caches, and the limits of memory and network."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import json

@@ -139,7 +139,7 @@ def _run_one(name: str, plan: Plan, seconds: float) -> str:
     return f"exit status {status}" if status else ""
 
 
-def _ended(process: "subprocess.Popen[bytes]") -> bool:
+def _ended(process: subprocess.Popen[bytes]) -> bool:
     """Tells a scenario to end; False when it had to be killed.
 
     Not a kill at once: the scenario's nodes are sessions of their own, which only it can end."""

@@ -50,7 +50,7 @@ class Outcome:
     stolen_percent: float | None = None  # of the processors' time, by a hypervisor
 
     @staticmethod
-    def of(result: Result, what: str) -> "Outcome":
+    def of(result: Result, what: str) -> Outcome:
         """What a load of ours says.  Raises RuntimeError when it is worth nothing."""
         if not result.is_clean or not result.operations:
             errors = f"{result.errors} errors ({result.first_error})"
@@ -68,7 +68,7 @@ class Pace:
     turns: int = TURNS
 
     @staticmethod
-    def at(scale: float) -> "Pace":
+    def at(scale: float) -> Pace:
         """1.0 is the real thing."""
         return Pace(max(SECONDS_MIN, SECONDS * scale), WARM_UP_S * min(1.0, scale), max(1, round(TURNS * min(1.0, scale))))
 

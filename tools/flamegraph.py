@@ -52,7 +52,7 @@ class Frame:
 
     name: str = "all"
     count: int = 0
-    callees: dict[str, "Frame"] = field(default_factory=dict)
+    callees: dict[str, Frame] = field(default_factory=dict)
 
     @property
     def depth(self) -> int:

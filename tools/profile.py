@@ -100,7 +100,7 @@ class Report:
             stacks.update({(process.name, *stack): count for stack, count in samples.running.items()})
         self._draw(stacks, "perf", f"{title}: what runs (perf, {self.seconds:g} s at {sampling.PERF_HZ} Hz)")
 
-    def python(self, processes: Sequence[Process], title: str, loaded: "Load | None") -> None:
+    def python(self, processes: Sequence[Process], title: str, loaded: Load | None) -> None:
         """One graph of all of them, of Python and compiled code."""
         stacks: Counter[Stack] = Counter()
         for process in processes:

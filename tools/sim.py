@@ -44,7 +44,7 @@ def setting_of(text: str) -> tuple[str, object]:
         return name, ast.literal_eval(value)
     except AttributeError:
         raise argparse.ArgumentTypeError(f"a world has no field {name!r}: see tests/support/world/draw.py") from None
-    except (ValueError, SyntaxError):
+    except ValueError, SyntaxError:
         raise argparse.ArgumentTypeError(f"{value!r} is no value as Python writes them, such as 0.5 or True") from None
 
 

@@ -10,8 +10,6 @@ everything is removed at once: with their volumes they are the same ensemble aga
 
 The variables are those of the chart, deploy/helm/fastzk/templates/statefulset.yaml."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -7,8 +7,6 @@
 Rule: a host stays as it was typed, with its capital letters and the dot at its end: it stands in the members' records.
 Rule: names are not looked up here, but anew for each connection (transport/lookup.py)."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """A node's configuration: words on the command line to checked values.  Opens nothing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace

@@ -5,7 +5,7 @@ Rule: no code is invented.  Existing clients break on unknown ones."""
 
 from collections.abc import Callable
 from enum import IntEnum
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 
 class ErrorCode(IntEnum):
@@ -57,13 +57,11 @@ class ZookeeperError(FastzkError):
 
 EXCEPTIONS: dict[int, type[ZookeeperError]] = {}  # by code
 
-_E = TypeVar("_E", bound=type[ZookeeperError])
 
-
-def _coded(code: ErrorCode) -> Callable[[_E], _E]:
+def _coded[E: type[ZookeeperError]](code: ErrorCode) -> Callable[[E], E]:
     """Registers a class as the one for a code."""
 
-    def register(cls: _E) -> _E:
+    def register(cls: E) -> E:
         assert code not in EXCEPTIONS, f"{code!r} has {EXCEPTIONS[code]} already"
         cls.code = int(code)
         EXCEPTIONS[int(code)] = cls

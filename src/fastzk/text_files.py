@@ -7,8 +7,6 @@
 
 Rule: no other file decodes such a text, so that none of them is picky where another is not."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Iterator

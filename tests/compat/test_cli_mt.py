@@ -38,7 +38,7 @@ class Shell:
         self.lines: queue.Queue[str] = queue.Queue()
         self.reader = threading.Thread(target=self._read, daemon=True)
 
-    def __enter__(self) -> "Shell":
+    def __enter__(self) -> Shell:
         self.reader.start()
         return self
 

@@ -68,7 +68,7 @@ def said(address: Address, talk: list[tuple[int, int, bytes]]) -> list[tuple[int
         while len(found) < len(talk) or len(found[-1]) > 1:
             try:
                 reply = client.receive()
-            except (EOFError, ConnectionResetError):
+            except EOFError, ConnectionResetError:
                 return [*found, ()]
             found.append((reply.xid, reply.zxid, reply.err, *reply.body) if reply.err else (reply.xid,))
         return found

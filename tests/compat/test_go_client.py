@@ -20,7 +20,7 @@ pytestmark = [
 ]
 
 
-def go(*arguments: str, limit_s: float, **environment: str) -> "subprocess.CompletedProcess[str]":
+def go(*arguments: str, limit_s: float, **environment: str) -> subprocess.CompletedProcess[str]:
     """Runs the go command in the module; nothing may change its go.mod."""
     return subprocess.run(
         ["go", *arguments],

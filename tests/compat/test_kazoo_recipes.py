@@ -32,7 +32,7 @@ class Aside:
         self.error: BaseException | None = None
         self.thread = threading.Thread(target=self._run, daemon=True)
 
-    def __enter__(self) -> "Aside":
+    def __enter__(self) -> Aside:
         self.thread.start()
         return self
 

@@ -18,7 +18,7 @@ Clients = tuple[Client, Client]
 Told = tuple[TreeEventType, str, bytes]
 
 
-def listen(tree: TreeCache) -> "queue.Queue[Told]":
+def listen(tree: TreeCache) -> queue.Queue[Told]:
     told: queue.Queue[Told] = queue.Queue()
 
     @tree.listen
@@ -29,7 +29,7 @@ def listen(tree: TreeCache) -> "queue.Queue[Told]":
     return told
 
 
-def next_of(told: "queue.Queue[Told]", count: int) -> list[Told]:
+def next_of(told: queue.Queue[Told], count: int) -> list[Told]:
     return [told.get(timeout=WAIT_S) for _ in range(count)]
 
 

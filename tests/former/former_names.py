@@ -105,7 +105,7 @@ def arguments_of(function: Any) -> list[list[Any]] | None:
     """Name, kind, and whether it may be left out; None when that cannot be asked for."""
     try:
         found = inspect.signature(function).parameters.values()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     return [[each.name, each.kind.name, each.default is not each.empty] for each in found]
 

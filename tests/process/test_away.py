@@ -31,7 +31,7 @@ def in_vain(call: Callable[[], object]) -> None:
     """A call that may give up."""
     try:
         call()
-    except (ConnectionLoss, ClientTimeoutError):
+    except ConnectionLoss, ClientTimeoutError:
         pass
 
 

@@ -292,7 +292,7 @@ def test_the_shell(node: Ensemble, client: Client, tmp_path: Path) -> None:
     """Completion, history, Ctrl-C, an event, and the node killed meanwhile."""
     client.create("/longname", b"data")
 
-    def start() -> "pexpect.spawn[str]":
+    def start() -> pexpect.spawn[str]:
         shell = pexpect.spawn(PROGRAM, ["-s", node.native_hosts], env=environment(tmp_path), encoding="utf-8", timeout=WAIT_S)
         shell.expect("Tab completes")
         shell.expect("> ")

@@ -32,7 +32,7 @@ def servers(request: pytest.FixtureRequest, node: Ensemble) -> str:
     return node.native_hosts if request.param == "native" else f"zk://{node.zk_hosts}"
 
 
-def shell(home: Path, servers: str) -> "pexpect.spawn[str]":
+def shell(home: Path, servers: str) -> pexpect.spawn[str]:
     """A shell that waits for the first command."""
     started = pexpect.spawn(PROGRAM, ["-s", servers, "--timeout", "4"], env=environment(home), encoding="utf-8", timeout=WAIT_S)
     started.expect("Tab completes")
@@ -40,14 +40,14 @@ def shell(home: Path, servers: str) -> "pexpect.spawn[str]":
     return started
 
 
-def ask(terminal: "pexpect.spawn[str]", command: str, answer: str) -> None:
+def ask(terminal: pexpect.spawn[str], command: str, answer: str) -> None:
     """Types a command, and waits for what it says and for the next prompt."""
     terminal.send(f"{command}\r")
     terminal.expect(answer)
     terminal.expect(PROMPT)
 
 
-def interrupt(terminal: "pexpect.spawn[str]", answer: str) -> None:
+def interrupt(terminal: pexpect.spawn[str], answer: str) -> None:
     """Ctrl-C, once."""
     terminal.send(INTERRUPT)
     terminal.expect(answer)

@@ -75,7 +75,7 @@ class Writer:
                 while not result.ready() and self._may_be_answered() and time.monotonic() < end_s:
                     result.wait(0.01)
                 result.get_nowait()
-            except (KazooException, KazooTimeoutError):
+            except KazooException, KazooTimeoutError:
                 return False
             self.acknowledged.append(path)
         return True
@@ -424,7 +424,7 @@ def test_so_is_a_directory_beside_zookeepers_that_was_given_to_its_user(tmp_path
     assert (found.returncode, str(own) in found.stderr, "Traceback" in found.stderr) == (2, True, False), found.stderr
 
 
-def run_until_it_ends(command: list[str]) -> "subprocess.CompletedProcess[str]":
+def run_until_it_ends(command: list[str]) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False, start_new_session=True)
 
 

@@ -30,7 +30,7 @@ def is_answered(connection: HTTPSConnection) -> bool:
     try:
         connection.request("GET", "/metrics")
         return bool(connection.getresponse().read())
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         return False
 
 
@@ -44,7 +44,7 @@ def answer(address: Address, certificates: Path, name: str) -> bytes:
         ):
             stream.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
             return stream.recv(100)
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         return b""
 
 

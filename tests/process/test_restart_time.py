@@ -65,7 +65,7 @@ def test_who_waits_for_the_only_voter_is_not_turned_away_just_before_it_serves(t
             with first_connection(node) as raw:
                 try:
                     raw.connect()
-                except (EOFError, ConnectionResetError):
+                except EOFError, ConnectionResetError:
                     assert time.monotonic() - begin_s >= 1, "it was turned away, though its node has not taken a second"
             node.kill9()
 

@@ -17,7 +17,7 @@ from support.growing import SUPER_DIGEST
 pytestmark = pytest.mark.process
 
 
-def config(*words: object) -> "subprocess.CompletedProcess[str]":
+def config(*words: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run([PROGRAM, "config", *map(str, words)], capture_output=True, text=True, timeout=60)
 
 

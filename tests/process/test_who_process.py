@@ -147,7 +147,7 @@ def creates_as_zoe(node: Node) -> bool:
         with client(node, sasl_options={"mechanism": "DIGEST-MD5", "username": "zoe", "password": "zoe-secret"}) as zoe:
             made = zoe.create("/zoe", b"", acl=[make_acl("sasl", "zoe", all=True)])
             return "zoe" in str(made) and zoe.get("/zoe")[0] == b""
-    except (AuthFailedError, KazooTimeoutError):
+    except AuthFailedError, KazooTimeoutError:
         return False
 
 

@@ -117,7 +117,7 @@ def write_until_it_fails(client: Client) -> set[str]:
     for number in range(BIG_COUNT_MAX):
         try:
             client.create_async(f"/big{number}", os.urandom(BIG)).get(2)
-        except (FastzkError, TimeoutError):
+        except FastzkError, TimeoutError:
             break
         acknowledged.add(f"big{number}")
     return acknowledged

@@ -2,8 +2,6 @@
 
 A lie gives False when the history has no place for it.  The table at the end says which check must find each of them."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator
 from itertools import pairwise

@@ -104,7 +104,7 @@ class Command(NamedTuple):
     garbage: bytes
     identities: bytes
     origin: tuple[int, int]  # node, worker
-    parts: tuple["Command", ...]  # of a multi
+    parts: tuple[Command, ...]  # of a multi
 
 
 def mostly(usual: object, *rare: object) -> st.SearchStrategy[object]:

@@ -7,8 +7,6 @@ so a history comes about as a recorded one does.
 
 Rule: nothing of the judges is used here, and of what they judge by only the model."""
 
-from __future__ import annotations
-
 from random import Random
 
 from right_servers import WATCHING, WRITES, Link, Log, Server

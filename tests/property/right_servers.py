@@ -2,8 +2,6 @@
 
 Written after docs/internals/serving.md and nothing else; naive on purpose."""
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 from random import Random

@@ -8,8 +8,6 @@ python tests/sim/zoo.py --only "acks at once"    one
 python tests/sim/zoo.py --hunt "acks at once" --seeds 0:200     prints each seed, and the one that finds it; --sound: without it
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.abc
 import importlib.util

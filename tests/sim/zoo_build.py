@@ -4,8 +4,6 @@ Each animal is a piece of a .pyx, replaced in a copy below build/zoo; the copy's
 environment (FASTZK_ZOO), which of the pieces is to be wrong.  So the sources know nothing of the zoo, and a piece that is no longer
 there, or is there twice, is an error.  Only the modules that hold animals are compiled again; all others are the built ones."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

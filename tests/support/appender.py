@@ -70,7 +70,7 @@ class SimulatedAppender:
         self._doing = ("", "", 0)
 
     @classmethod
-    def after(cls, log: SegmentLog, segment_bytes_max: int = SEGMENT_BYTES_MAX) -> "SimulatedAppender":
+    def after(cls, log: SegmentLog, segment_bytes_max: int = SEGMENT_BYTES_MAX) -> SimulatedAppender:
         """One that goes on where a log that was just opened ends."""
         segment, size = log.last_segment()
         return cls(log.disk, log.directory, segment, log.offset, size, replace(log.end), segment_bytes_max)

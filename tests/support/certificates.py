@@ -3,8 +3,6 @@
 Rules: elliptic curves, since a key of RSA takes a tenth of a second and tests make many; and all that RFC 5280 asks for, since
 Python's clients believe nobody else since 3.13."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import dataclass

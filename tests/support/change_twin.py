@@ -3,8 +3,6 @@ what each node holds of it.
 
 Rule: it keeps the consensus's own rules (one uncommitted membership at a time; only legal steps) and asserts that they are kept."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -64,7 +64,7 @@ class Script:
         password = PASSWORD if session_id else NO_PASSWORD
         self.receive(records.ConnectResponse(timeout_ms, session_id, password, False, self.version, takes).encode())
 
-    def connect(self) -> "Script":
+    def connect(self) -> Script:
         """A connection is made, and stands."""
         self.tick()
         self.greet()

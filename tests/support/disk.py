@@ -16,7 +16,7 @@ import errno
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
-from typing import Literal, TypeVar
+from typing import Literal
 
 from fastzk.storage.disk import Status
 from fastzk.storage.segments import SECTOR
@@ -24,7 +24,6 @@ from fastzk.storage.segments import SECTOR
 SIZE = 1 << 40
 PAGE = 4096  # what a kernel writes back, or loses, as a whole
 CrashMode = Literal["none", "all", "prefix", "zeros", "scattered"]
-_T = TypeVar("_T")
 
 # none: nothing unsynced survives; all: everything; prefix: the changes up to some point, the last of them in part;
 # zeros: the same, and files are as long as they were, filled up with zeros; scattered: any sectors of any changes.
@@ -70,7 +69,7 @@ class _Inode:
         self.lost |= {page for page in sorted(pages) if not is_partial or random.random() < 0.5}
         self.keep()
 
-    def reaching(self) -> "list[_Change]":
+    def reaching(self) -> list[_Change]:
         """The changes, in pieces, without those that lost pages swallow; pages that are cut off are lost no more."""
         pieces = []
         for change in self.changes:
@@ -109,7 +108,7 @@ def _sectors(change: _Change) -> list[_Change]:
 class SimulatedFile:
     """An open file of a SimulatedDisk."""
 
-    def __init__(self, disk: "SimulatedDisk", path: str, inode: _Inode) -> None:
+    def __init__(self, disk: SimulatedDisk, path: str, inode: _Inode) -> None:
         self.path = path
         self._disk = disk
         self._inode = inode
@@ -353,7 +352,7 @@ class SimulatedDisk:
             self._synced_files[path] = inode
 
 
-def _kept(changes: list[_T], random: Random, mode: CrashMode) -> list[_T]:
+def _kept[T](changes: list[T], random: Random, mode: CrashMode) -> list[T]:
     """Which of these unsynced changes a crash keeps."""
     if mode == "none":
         return []

@@ -21,7 +21,7 @@ def ended_after(seconds: float = PROCESSOR_S_MAX) -> Iterator[None]:
     def end(number: int, frame: FrameType | None) -> None:
         raise EndlessError(f"endless: not done after {seconds:g} s of processor time")
 
-    def on_dropped(dropped: "sys.UnraisableHookArgs") -> None:  # by a finalizer, or a callback of the garbage collector
+    def on_dropped(dropped: sys.UnraisableHookArgs) -> None:  # by a finalizer, or a callback of the garbage collector
         if dropped.exc_type is EndlessError:
             signal.setitimer(signal.ITIMER_VIRTUAL, AGAIN_S)
         else:

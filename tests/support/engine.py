@@ -3,8 +3,6 @@ lets a test drive real workers, and do to them what an engine seldom does: fall 
 
 The engine runs in a thread of the test; workers are processes of their own, as in a node."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

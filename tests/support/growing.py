@@ -2,8 +2,6 @@
 
 Rule: every node is given --peers with all that are members when it is made, and itself; what they are is for the log to say."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Sequence

@@ -14,8 +14,6 @@ How it works: History keeps objects with slots; Recording has the same methods, 
 read_history makes the first out of the second, however the writing ended.  The lines are described in
 docs/internals/testing.md."""
 
-from __future__ import annotations
-
 import json
 from binascii import a2b_base64, b2a_base64
 from collections import deque
@@ -471,7 +469,7 @@ def describe(request: Request) -> str:
     if request.err == 0 and request.reply:
         try:
             reply = records.decode_reply(request.op, request.reply)
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             reply = request.reply
     times = f"asked {request.asked_ns / 1e9:.6f}, answered {request.returned_ns / 1e9:.6f} as {request.rx}"
     return f"{told}, {times}: err {request.err} at {request.zxid:#x} {reply}"

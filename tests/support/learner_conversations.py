@@ -58,7 +58,7 @@ def end_of_tree(data: bytes) -> int | None:
                     at += _INT.size + _INT.unpack_from(data, at)[0]
         while True:
             begin = at + _INT.size
-            at = begin + _INT.unpack_from(data, at)[0]
+            at = begin + int(_INT.unpack_from(data, at)[0])
             if at == begin + 1 <= len(data) and data[begin:at] == b"/":
                 return at
             at += _INT.size + max(_INT.unpack_from(data, at)[0], 0) + STAT_AND_ACL_BYTES

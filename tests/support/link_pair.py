@@ -1,7 +1,5 @@
 """Two nodes' links over loopback in one process."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable, Mapping

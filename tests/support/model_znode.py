@@ -45,7 +45,7 @@ class Znode:
             self.pzxid,
         )
 
-    def __deepcopy__(self, memo: dict[int, object]) -> "Znode":
+    def __deepcopy__(self, memo: dict[int, object]) -> Znode:
         return replace(self, children=set(self.children))
 
     def is_ephemeral(self) -> bool:

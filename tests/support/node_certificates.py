@@ -2,8 +2,6 @@
 
 Rule: one key serves all: what counts is who has signed what for whom."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

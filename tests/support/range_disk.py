@@ -163,7 +163,7 @@ class RangeDisk:
             self._firsts.clear()
         self._drop_to(snapshot)
 
-    def wiped(self, membership: Membership) -> "RangeDisk":
+    def wiped(self, membership: Membership) -> RangeDisk:
         """The new disk that stands in the place of this one."""
         disk = RangeDisk(membership)
         disk.incarnation, disk.is_sound = self.incarnation + 1, False

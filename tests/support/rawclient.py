@@ -132,7 +132,7 @@ class RawClient:
         while True:
             try:
                 replies.append(self.receive())
-            except (EOFError, ConnectionResetError):
+            except EOFError, ConnectionResetError:
                 return replies
 
     # ---- the end

@@ -1,7 +1,5 @@
 """A proxy that keeps what goes through it: whoever stands between two nodes sees no more."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

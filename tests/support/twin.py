@@ -1,7 +1,5 @@
 """The client of a Node's connection that believes nothing: it holds every frame it gets against the model's history."""
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 from collections.abc import Sequence

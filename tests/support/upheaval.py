@@ -6,8 +6,6 @@ and disks do, it does at any moment, within what an ensemble survives: never are
 voters that may decide, unless the world is beyond.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import TYPE_CHECKING
 

@@ -65,7 +65,7 @@ class Program:
         """True while its process lives."""
         return self.process is not None and self.process.poll() is None
 
-    def _read(self, process: "subprocess.Popen[str]") -> None:
+    def _read(self, process: subprocess.Popen[str]) -> None:
         assert process.stdout is not None
         with process.stdout as lines, self.log_path.open("a") as log:
             for line in lines:

@@ -33,7 +33,7 @@ class Killer:
         self.failed: Exception | None = None
         self.thread = threading.Thread(target=self._run)
 
-    def __enter__(self) -> "Killer":
+    def __enter__(self) -> Killer:
         self.thread.start()
         return self
 

@@ -35,7 +35,7 @@ def message(data: bytes) -> bytes:
     return b"\x02" + struct.pack(">Q", len(data)) + data
 
 
-def greeted(bench: "Bench", client: socket.socket) -> None:
+def greeted(bench: Bench, client: socket.socket) -> None:
     """Shakes hands as a native client."""
     client.sendall(GREETING + READY)
     said = bench.answer(client)

@@ -17,7 +17,7 @@ class Node:
         self.number, self.uid = number, uid
         self.formation = Founding(number, uid, VOTERS)
 
-    def tell(self, other: "Node") -> None:
+    def tell(self, other: Node) -> None:
         other.formation.on_message(self.number, self.uid, self.formation.state, dict(self.formation.seen))
 
 

@@ -38,7 +38,7 @@ class Log:
         self.apply(make_entry(OpCode.RULES, (2).to_bytes(4, "little")))
 
     @classmethod
-    def with_parts(cls) -> "Log":
+    def with_parts(cls) -> Log:
         """One that takes large writes in parts, with session 1."""
         made = cls()
         made.agree()

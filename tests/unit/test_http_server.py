@@ -33,7 +33,7 @@ class Site:
             raise RuntimeError("a fault of ours")
         return Answer(200, self._endless() if request.path == "/endless" else b"here\n")
 
-    async def _endless(self) -> AsyncGenerator[bytes, None]:
+    async def _endless(self) -> AsyncGenerator[bytes]:
         try:
             while True:
                 self.pieces += 1

@@ -368,7 +368,7 @@ def caller(pair: Pair, *said: bytes) -> socket.socket:
             left = left[one.send(left) :]
         except BlockingIOError:
             pass
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             return True
         return not left
 

@@ -29,7 +29,7 @@ def tracked() -> list[Path]:
             text=True,
         ).stdout.split("\0")
         found = [ROOT / name for name in names if name]
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         found = [path for part in ("src", "tests", "bench", "tools", "docs") for path in (ROOT / part).rglob("*")]
     return sorted(path for path in found if path.is_file())
 

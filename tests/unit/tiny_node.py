@@ -46,7 +46,7 @@ class Native:
         self.socket.connect(engine.native_address)
         self.records: list[bytes] = []
 
-    def __enter__(self) -> "Native":
+    def __enter__(self) -> Native:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -106,7 +106,7 @@ def connect(address: Address, number: int = 0) -> socket.socket:
     return stream
 
 
-def begin(address: Address, number: int, tunnels: "Tunnels | None" = None) -> socket.socket:
+def begin(address: Address, number: int, tunnels: Tunnels | None = None) -> socket.socket:
     """A socket that has asked for a session.  Raises UnreachableError."""
     try:
         if tunnels is not None:
@@ -127,7 +127,7 @@ def is_sent_away(stream: socket.socket) -> bool:
     return False
 
 
-def await_session(stream: socket.socket, address: Address, number: int, tunnels: "Tunnels | None" = None) -> None:
+def await_session(stream: socket.socket, address: Address, number: int, tunnels: Tunnels | None = None) -> None:
     """Waits for the answer to GREETING.  Raises UnreachableError."""
     try:
         check_greeted(receive_frame(stream))
@@ -140,7 +140,7 @@ def await_session(stream: socket.socket, address: Address, number: int, tunnels:
         refused(address, number, explained(address, tunnels, is_native=False) or why)
 
 
-def explained(address: Address, tunnels: "Tunnels | None", *, is_native: bool) -> str:
+def explained(address: Address, tunnels: Tunnels | None, *, is_native: bool) -> str:
     """Why there is no connection, if that can be found out."""
     fault = tunnels.fault if tunnels is not None else ""
     return fault or wrong_port(address, is_native=is_native, is_tls=tunnels is not None)
@@ -154,7 +154,7 @@ def wrong_port(address: Address, *, is_native: bool, is_tls: bool) -> str:
 
 
 @contextmanager
-def connections(hosts: Sequence[Address], count: int, tunnels: "Tunnels | None" = None) -> Iterator[list[socket.socket]]:
+def connections(hosts: Sequence[Address], count: int, tunnels: Tunnels | None = None) -> Iterator[list[socket.socket]]:
     """So many connected sockets, over the hosts in turn; closed at the end, their sessions too.  tunnels: inside TLS.
 
     Raises UnreachableError."""
@@ -189,7 +189,7 @@ def connections(hosts: Sequence[Address], count: int, tunnels: "Tunnels | None" 
 
 
 def begin_native(
-    context: "zmq.Context[zmq.Socket[bytes]]", address: Address, number: int, tunnels: "Tunnels | None", host: str
+    context: zmq.Context[zmq.Socket[bytes]], address: Address, number: int, tunnels: Tunnels | None, host: str
 ) -> Link:
     """A link that is being made.  host: whose address it is.  Raises UnreachableError."""
     try:
@@ -232,7 +232,7 @@ def ask_native(link: Link, ends: float) -> bytes:
 
 
 @contextmanager
-def native_links(hosts: Sequence[Address], count: int, io_threads: int, tunnels: "Tunnels | None" = None) -> Iterator[list[Link]]:
+def native_links(hosts: Sequence[Address], count: int, io_threads: int, tunnels: Tunnels | None = None) -> Iterator[list[Link]]:
     """So many links, over the hosts in turn; closed at the end, their sessions too.  tunnels: inside TLS.
 
     Raises UnreachableError."""

@@ -36,7 +36,7 @@ class DealerLoad:
     path: str = "/bench-dealer"
 
 
-def connect(context: "zmq.Context[zmq.Socket[bytes]]", address: Address) -> "zmq.Socket[bytes]":
+def connect(context: zmq.Context[zmq.Socket[bytes]], address: Address) -> zmq.Socket[bytes]:
     """A socket with a new session.  Raises ConnectionError when none is given."""
     dealer = context.socket(zmq.DEALER)
     dealer.set(zmq.LINGER, LINGER_MS)
@@ -52,7 +52,7 @@ def connect(context: "zmq.Context[zmq.Socket[bytes]]", address: Address) -> "zmq
     return dealer
 
 
-def ask(dealer: "zmq.Socket[bytes]", record: bytes) -> bytes:
+def ask(dealer: zmq.Socket[bytes], record: bytes) -> bytes:
     """One request and its reply, both without their sizes.  Raises ConnectionError when none comes."""
     dealer.send(struct.pack(">i", len(record)) + record)
     try:
@@ -62,7 +62,7 @@ def ask(dealer: "zmq.Socket[bytes]", record: bytes) -> bytes:
 
 
 @contextlib.contextmanager
-def connections(hosts: Sequence[Address], count: int) -> Iterator[list["zmq.Socket[bytes]"]]:
+def connections(hosts: Sequence[Address], count: int) -> Iterator[list[zmq.Socket[bytes]]]:
     """So many sockets with sessions, over the hosts in turn; closed at the end, their sessions too."""
     with zmq.Context() as context:
         dealers: list[zmq.Socket[bytes]] = []

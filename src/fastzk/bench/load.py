@@ -134,7 +134,7 @@ def sockets(hosts: Sequence[Address], workload: Workload, count: int) -> Iterato
 
 
 @contextmanager
-def tunnels_for(workload: Workload) -> "Iterator[Tunnels | None]":
+def tunnels_for(workload: Workload) -> Iterator[Tunnels | None]:
     """What carries connections inside TLS; None in the clear.  Raises ConfigError, ConfigurationError, OSError."""
     if not workload.is_tls:
         yield None
@@ -210,7 +210,7 @@ def measure(loads: Sequence[Load], workload: Workload, tell: Tell | None) -> tup
     return result, is_interrupted
 
 
-def run_all(loads: Sequence[Load], work: Callable[[Load], "Counts"], phase: str, tell: Tell | None) -> "tuple[list[Counts], bool]":
+def run_all(loads: Sequence[Load], work: Callable[[Load], Counts], phase: str, tell: Tell | None) -> tuple[list[Counts], bool]:
     """Each load in a thread of its own; gives what they counted, and whether Ctrl-C ended them."""
     is_interrupted = False
     with ThreadPoolExecutor(len(loads)) as pool:
@@ -299,7 +299,7 @@ def sweep(opened: Sockets, requests: Requests, workload: Workload, tolerated: in
     check_swept(parts)
 
 
-def check_swept(parts: "Sequence[Counts]") -> None:
+def check_swept(parts: Sequence[Counts]) -> None:
     """Raises RuntimeError when a znode could not be made or removed."""
     for part in parts:
         if part["errors"]:
@@ -308,7 +308,7 @@ def check_swept(parts: "Sequence[Counts]") -> None:
             raise RuntimeError(f"{part['unanswered']:,} requests were never answered")
 
 
-def ask(opened: "socket.socket | zmq.Socket[bytes]", frame: bytes) -> int:
+def ask(opened: socket.socket | zmq.Socket[bytes], frame: bytes) -> int:
     """The error of one request, 0 for none."""
     if isinstance(opened, socket.socket):
         opened.sendall(frame)

@@ -3,13 +3,10 @@
 Rules: keys are of P-256 unless RSA is asked for, and stored as PKCS #8, which Java, OpenSSL and Python read alike.  A certificate
 has all that RFC 5280 asks for, since Python's clients believe no other from 3.13 on, and never outlives its signer's."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from typing import TypeAlias
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -17,7 +14,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-Key: TypeAlias = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
+Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 
 RSA_BITS = 3072
 COMMON_NAME_MAX = 64  # X.520

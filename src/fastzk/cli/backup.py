@@ -79,7 +79,7 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
     return tell_faults(state)
 
 
-def _spare_newer(file: Path, state: "StoredState") -> None:
+def _spare_newer(file: Path, state: StoredState) -> None:
     """Raises click.ClickException if the file is a whole backup of the same ensemble, with writes that this state lacks.
 
     Raises OSError for one that cannot be read: it may be that."""
@@ -92,14 +92,14 @@ def _spare_newer(file: Path, state: "StoredState") -> None:
             if meta.history != state.history or meta.end.last_zxid <= state.end.last_zxid:
                 return
             deque(read_chunks(there, header), maxlen=0)
-    except (FileNotFoundError, SnapshotDamaged):
+    except FileNotFoundError, SnapshotDamaged:
         return  # nothing is there that could be restored
     tell_faults(state)
     newer = f"it is as of zxid {meta.end.last_zxid:#x}, and this directory only of {state.end.last_zxid:#x}"
     raise click.ClickException(f"{file}: is a newer backup, and stays: {newer}")
 
 
-def tell_faults(state: "StoredState") -> int:
+def tell_faults(state: StoredState) -> int:
     """Says what was wrong with a directory that was read all the same; gives 1 when writes may be missing by that, else 0."""
     for warning in state.warnings():
         click.echo(f"fastzk: {warning}", err=True)
@@ -137,7 +137,7 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
 COMMANDS = [backup, restore]
 
 
-def _given_state() -> "StoredState":
+def _given_state() -> StoredState:
     """From standard input, by way of a file: its pieces are not read in their order."""
     from fastzk.storage.disk import RealFile
     from fastzk.storage.stored_state import read_backup

@@ -9,14 +9,12 @@
 Rules: a key is its owner's alone (mode 0600) and is never replaced.  --renew makes a new certificate for the key that is there, in
 one step, so a running node finds a pair that fits at any time."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -37,8 +35,6 @@ if TYPE_CHECKING:
 AUTHORITY_DAYS = 3650
 DAYS = 365
 
-_F = TypeVar("_F", bound=Callable[..., Any])
-
 
 class Wanted(NamedTuple):
     """What the options ask for."""
@@ -50,7 +46,7 @@ class Wanted(NamedTuple):
     password_file: Path | None  # of ca.key
 
 
-def _options(days: int) -> Callable[[_F], _F]:
+def _options[F: Callable[..., Any]](days: int) -> Callable[[F], F]:
     """What all three have; `days` is how long a certificate is good unless --days says otherwise."""
     where = click.Path(file_okay=False, path_type=Path)
     options = [
@@ -65,7 +61,7 @@ def _options(days: int) -> Callable[[_F], _F]:
         ),
     ]
 
-    def add(function: _F) -> _F:
+    def add(function: F) -> F:
         for option in reversed(options):
             option(function)
         return function

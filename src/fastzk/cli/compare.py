@@ -1,7 +1,5 @@
 """The command that follows a running ZooKeeper ensemble: compare.  And how it is told, which take-over does, too."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

@@ -46,7 +46,7 @@ class ZnodePath(StringParamType):
                 found = paths_like(connection.client, incomplete or "/")
                 if len(found) == 1:  # else shells would take the word for whole, and end it with a space
                     found += paths_like(connection.client, f"{found[0]}/")
-        except (click.ClickException, FastzkError, ValueError, OSError):
+        except click.ClickException, FastzkError, ValueError, OSError:
             return []  # nobody looks for an error there
         return [CompletionItem(path) for path in found]
 

@@ -85,7 +85,7 @@ class Connection:
         self._client: Client | None = None
         self._gateway: Gateway | None = None
 
-    def elsewhere(self, place: Place) -> "Connection":
+    def elsewhere(self, place: Place) -> Connection:
         """Another one, of the same user."""
         return Connection(place, self.timeout_s, self.is_json, self.auth, self.connect_s, self.tls)
 

@@ -77,7 +77,7 @@ def read_contexts() -> Contexts:
         with _path().open("rb") as file:
             text = text_of(file, "it")
         return _parsed(json.loads(text.strip() or "{}"), built_in)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return Contexts(DEFAULT, built_in)
     except OSError as error:
         raise click.ClickException(f"{_path()} cannot be read ({error.strerror}); -s HOST:PORT does without it") from error

@@ -157,7 +157,7 @@ def watch(connection: Connection, path: str, is_recursive: bool, count: int | No
 COMMANDS: list[click.Command] = [lock, elect, queue, watch]
 
 
-def _queue(client: Client, path: str) -> "LockingQueue":
+def _queue(client: Client, path: str) -> LockingQueue:
     from fastzk.recipes import LockingQueue  # no other command should wait for the recipes
 
     return LockingQueue(client, path)

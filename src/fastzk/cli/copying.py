@@ -65,7 +65,7 @@ class Changes:
             if path[-10:-9] == "0" and _NUMBERED.search(path):
                 self._note(paths.parent_of(path), int(path[-10:]))
 
-    def add(self, later: "Changes") -> None:
+    def add(self, later: Changes) -> None:
         """What was done after that."""
         for name, count in later.counts.items():
             self.counts[name] += count

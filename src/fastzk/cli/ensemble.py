@@ -161,7 +161,7 @@ def reconfig(
         raise click.ClickException(
             "another change of members is under way; when it has ended, `fastzk config` has its result"
         ) from None
-    except (KeyboardInterrupt, ConnectionLoss):
+    except KeyboardInterrupt, ConnectionLoss:
         click.echo("fastzk: the change is not taken back, and may still be made; `fastzk config` has the members", err=True)
         raise
     text = data.decode(errors="replace")
@@ -260,7 +260,7 @@ def finalize(connection: Connection) -> None:
         connection.client.reconfig(f"{FINALIZE} {RULES}", None, None)
     except NoAuthError:
         raise click.ClickException(f"only the super user may do that: {WHO_RULES}") from None
-    except (BadArgumentsError, ReconfigDisabledError, UnimplementedError):  # it takes this for a change of members
+    except BadArgumentsError, ReconfigDisabledError, UnimplementedError:  # it takes this for a change of members
         advice = "upgrade every node first, or end an upgrade to their version with its own `fastzk`"
         raise click.ClickException(f"nothing is changed: the leader is of an older version than this command; {advice}") from None
     except ReconfigInProcessError:

@@ -91,7 +91,7 @@ def _check_names(data: str, directory: str) -> None:
         raise click.UsageError(f"{directory}: is within the node's data directory; name one beside it")
 
 
-def _hints(contents: "Contents") -> Iterator[str]:
+def _hints(contents: Contents) -> Iterator[str]:
     """What ZooKeeper would do with the directory that its owner might not expect, a line each."""
     from fastzk.zookeeper._snapshot_writer import ROOT_QUOTA
 

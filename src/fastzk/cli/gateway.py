@@ -44,7 +44,7 @@ READ_BYTES = 65536
 class Gateway:
     """Stands from the beginning until close(); `port` on loopback is where the client finds it."""
 
-    def __init__(self, addresses: Sequence[Address], tls: "Tls | None" = None) -> None:
+    def __init__(self, addresses: Sequence[Address], tls: Tls | None = None) -> None:
         """tls: the servers are spoken to inside TLS.  Raises zmq.ZMQError when there is no port."""
         self.server: Address | None = None  # the one that answered last
         self.fault = ""  # of TLS, the last time
@@ -101,9 +101,7 @@ class Gateway:
             router.close()
             context.term()
 
-    async def _relay(
-        self, router: "zmq.asyncio.Socket", peer: bytes, requests: "asyncio.Queue[bytes]", replies: "_Replies"
-    ) -> None:
+    async def _relay(self, router: zmq.asyncio.Socket, peer: bytes, requests: asyncio.Queue[bytes], replies: _Replies) -> None:
         """One connection, from its first message to its end, which the client is told."""
         connected = await self._connect()
         if connected is not None:
@@ -171,7 +169,7 @@ def _pass_by(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         loop.default_exception_handler(context)
 
 
-async def _send(requests: "asyncio.Queue[bytes]", writer: asyncio.StreamWriter) -> None:
+async def _send(requests: asyncio.Queue[bytes], writer: asyncio.StreamWriter) -> None:
     with suppress(OSError):  # who reads will see the end, too
         while True:
             writer.write(await requests.get())

@@ -78,7 +78,7 @@ def _tell_notes(notes: Sequence[str]) -> None:
         click.echo(f"fastzk: {note}", err=True)
 
 
-def _facts(found: "Found") -> dict[str, int]:
+def _facts(found: Found) -> dict[str, int]:
     counts = found.arena.counters()
     return {
         "epoch": found.epoch,
@@ -91,7 +91,7 @@ def _facts(found: "Found") -> dict[str, int]:
     }
 
 
-def _told(found: "Found") -> str:
+def _told(found: Found) -> str:
     facts = _facts(found)
     text = "{znodes} znodes and {sessions} sessions, as of epoch {epoch}, zxid {zxid:#x}".format_map(facts)
     if found.ephemerals_removed:
@@ -99,7 +99,7 @@ def _told(found: "Found") -> str:
     return text
 
 
-def _progress() -> "Tell":
+def _progress() -> Tell:
     """Says on a terminal how far a file is read."""
     told_s = time.monotonic()
     is_shown = sys.stderr.isatty()

@@ -75,7 +75,7 @@ class _Waker(threading.Thread):
         self._has_run = True
 
 
-def _on_dropped(dropped: "sys.UnraisableHookArgs") -> None:
+def _on_dropped(dropped: sys.UnraisableHookArgs) -> None:
     error = dropped.exc_value
     if not isinstance(error, KeyboardInterrupt | Ended):  # which only the main thread gets
         sys.__unraisablehook__(dropped)

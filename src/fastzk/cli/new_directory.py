@@ -18,7 +18,7 @@ def making_directory(path: str) -> Iterator[None]:
         yield
     except IdentityError as error:
         raise click.ClickException(str(error)) from error
-    except (KeyboardInterrupt, SystemExit):
+    except KeyboardInterrupt, SystemExit:
         is_made = not was_used and os.path.exists(identity)
         said = "is made all the same" if is_made else "is not made: do this again before its node is started"
         click.echo(f"\nfastzk: interrupted; {path} {said}", err=True)

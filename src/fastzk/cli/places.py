@@ -12,7 +12,7 @@ import re
 import stat
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -29,7 +29,6 @@ SCHEME = "zk://"
 AUTH_VARIABLE = "FASTZK_AUTH"
 
 _SCHEME = re.compile(r"\w[\w.-]*")
-_F = TypeVar("_F", bound=Callable[..., Any])
 _HOW_TO = "a credential is SCHEME:CREDENTIAL, as in digest:USER:PASSWORD"
 
 
@@ -53,7 +52,7 @@ class TlsFiles(NamedTuple):
     key_password_file: str | None = None
     crl: str | None = None
 
-    def over(self, others: "TlsFiles") -> "TlsFiles":
+    def over(self, others: TlsFiles) -> TlsFiles:
         """These, and of others what is not said here."""
         return TlsFiles(*(own or other for own, other in zip(self, others, strict=True)))
 
@@ -93,7 +92,7 @@ class Place(NamedTuple):
         password = password_of(Path(password_file).read_bytes(), password_file) if password_file else None
         return {"use_ssl": True, "ca": ca, "certfile": cert, "keyfile": key, "keyfile_password": password, "crl": crl}
 
-    def tls_client(self) -> "Tls | None":
+    def tls_client(self) -> Tls | None:
         """The same for who speaks it himself; None in the clear.  Raises ConfigurationError, OSError."""
         if not self.is_tls:
             return None
@@ -104,7 +103,7 @@ class Place(NamedTuple):
         return Tls(**options)
 
 
-def tls_options(*, has_variables: bool = False) -> Callable[[_F], _F]:
+def tls_options[F: Callable[..., Any]](*, has_variables: bool = False) -> Callable[[F], F]:
     """Options of a command that are the fields of a TlsFiles.  has_variables: they can come from the environment, too."""
     texts = {
         "ca": "Inside TLS: the authorities that servers are believed by; without it, those of this system.",
@@ -114,7 +113,7 @@ def tls_options(*, has_variables: bool = False) -> Callable[[_F], _F]:
         "crl": "Certificates of servers that are refused all the same, as the nodes have them.",
     }
 
-    def add(function: _F) -> _F:
+    def add(function: F) -> F:
         for name, text in reversed(texts.items()):
             field = name.replace("-", "_")
             variable = f"FASTZK_TLS_{field.upper()}" if has_variables else None

@@ -16,7 +16,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -78,7 +78,6 @@ _WITHOUT_SERVERS = (
 )
 
 _HELP_OPTIONS = {"help_option_names": ["-h", "--help"]}
-_F = TypeVar("_F", bound=Callable[..., Any] | click.Command)
 
 HELP = """Looks at a tree of znodes and changes it.
 
@@ -97,7 +96,7 @@ def _output(context: click.Context, parameter: click.Parameter, value: str | Non
         connection.is_json = value == "json"
 
 
-def output_option(**more: Any) -> Callable[[_F], _F]:
+def output_option[F: Callable[..., Any] | click.Command](**more: Any) -> Callable[[F], F]:
     return click.option("-o", "--output", type=click.Choice(["text", "json"]), help="How answers are printed.", **more)
 
 

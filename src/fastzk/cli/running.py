@@ -76,7 +76,7 @@ def run(
     return code or int(right.is_lost)
 
 
-def _start(command: Sequence[str], variables: dict[str, str], is_fed: bool) -> "subprocess.Popen[bytes]":
+def _start(command: Sequence[str], variables: dict[str, str], is_fed: bool) -> subprocess.Popen[bytes]:
     """A warden, which starts the command unless the terminal has said meanwhile that it should not."""
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, process_guard.OF_TERMINALS)  # the new process begins with it
     try:
@@ -94,7 +94,7 @@ def _start(command: Sequence[str], variables: dict[str, str], is_fed: bool) -> "
 class _Right:
     """What a thread of its own watches over, from begin() to end()."""
 
-    def __init__(self, client: Client, process: "subprocess.Popen[bytes]", name: str) -> None:
+    def __init__(self, client: Client, process: subprocess.Popen[bytes], name: str) -> None:
         self.is_lost = False
         self._client = client
         self._process = process

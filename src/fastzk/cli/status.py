@@ -126,7 +126,7 @@ def _tell_unasked(connection: Connection) -> None:
         click.echo(f"fastzk: not all were asked, since some {why}: node {', '.join(unasked)}", err=True)
 
 
-def unknown_voters(ports: "Ports", *, is_tls: bool) -> list[Node]:
+def unknown_voters(ports: Ports, *, is_tls: bool) -> list[Node]:
     """Rows for those that cannot be asked, and so must not be counted on."""
     if is_tls:
         fault = "names no port inside TLS, so it cannot be asked: name all by `fastzk status HOST:PORT...`"
@@ -135,7 +135,7 @@ def unknown_voters(ports: "Ports", *, is_tls: bool) -> list[Node]:
     return [Node(f"node {member.node_id}", fault=fault) for member, port in ports.items() if not (port or member.is_observer)]
 
 
-def _ports(connection: Connection) -> "Ports":
+def _ports(connection: Connection) -> Ports:
     from fastzk.cli.member_ports import clear_ports, tls_ports  # no other command waits for what it needs
 
     config, place = connection.client.get_config()[0].decode(), connection.place
@@ -182,7 +182,7 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
             if is_last or (_serve(nodes) and (asked or was_alone)):
                 return nodes, are_all
             was_alone = not asked
-        except (_NotToldYet, ClientTimeoutError, ConnectionLoss):  # the server in use may be the one that is restarted
+        except _NotToldYet, ClientTimeoutError, ConnectionLoss:  # the server in use may be the one that is restarted
             if is_last:
                 raise
         time.sleep(max(0.0, min(EVERY_S, ends - time.monotonic())))
@@ -201,7 +201,7 @@ def _asked(connection: Connection, named: Sequence[str]) -> tuple[Sequence[Addre
         return place.hosts()[0], True
     try:
         return _members(connection), True
-    except (ClientTimeoutError, ConnectionLoss):
+    except ClientTimeoutError, ConnectionLoss:
         return place.hosts()[0], False
 
 
@@ -240,7 +240,7 @@ def _alone(connection: Connection) -> Node:
         count = client.get_all_children_number("/")
         latency_ms = (time.monotonic() - begun) * 1000
         return Node(server, "standalone", client.last_zxid, None, latency_ms, count + 1)
-    except (ClientTimeoutError, ConnectionLoss):
+    except ClientTimeoutError, ConnectionLoss:
         return Node(connection.place.servers, fault="does not answer")
 
 
@@ -253,7 +253,7 @@ def _ask(connection: Connection, addresses: Sequence[Address]) -> list[Node]:
     return [node._replace(upgrade=FORMER) if node.upgrade and node.rules_known < newest else node for node in nodes]
 
 
-def _ask_one(tls: "Tls | None", address: Address) -> Node:
+def _ask_one(tls: Tls | None, address: Address) -> Node:
     text = str(address)
     try:
         answer = _answer(tls, address, b"srvr")
@@ -273,13 +273,13 @@ def _ask_one(tls: "Tls | None", address: Address) -> Node:
         return Node(text, fault=f"does not answer: {error.strerror or error}")
 
 
-def _with_reason(node: Node, tls: "Tls | None", address: Address) -> Node:
+def _with_reason(node: Node, tls: Tls | None, address: Address) -> Node:
     """Of one that does not serve; ZooKeeper does not tell why, nor a node that is not to answer `envi`."""
     reason = _said(tls, address, b"envi", "=").get(NOT_SERVING_KEY)
     return node._replace(fault=f"{node.fault}: {reason}") if reason else node
 
 
-def _with_counters(node: Node, tls: "Tls | None", address: Address) -> Node:
+def _with_counters(node: Node, tls: Tls | None, address: Address) -> Node:
     """Of a node of fastzk; one that is not to answer `mntr` does not tell."""
     said = _said(tls, address, b"mntr", "\t")
     rules = said.get("zk_rules_known", "")
@@ -303,7 +303,7 @@ def _upgrade_of(said: Mapping[str, str]) -> str:
     return ENDED if said.get("zk_upgrade_ended") == "1" else ""
 
 
-def _said(tls: "Tls | None", address: Address, word: bytes, between: str) -> dict[str, str]:
+def _said(tls: Tls | None, address: Address, word: bytes, between: str) -> dict[str, str]:
     """The names and values that a further word brings; none from a node that has gone since it said how it is."""
     try:
         lines = _answer(tls, address, word).decode(errors="replace").splitlines()
@@ -312,7 +312,7 @@ def _said(tls: "Tls | None", address: Address, word: bytes, between: str) -> dic
     return dict(line.split(between, 1) for line in lines if between in line)
 
 
-def _answer(tls: "Tls | None", address: Address, word: bytes) -> bytes:
+def _answer(tls: Tls | None, address: Address, word: bytes) -> bytes:
     answer = b""
     with ExitStack() as opened:
         stream = opened.enter_context(socket.create_connection(address, timeout=ANSWER_S_MAX))

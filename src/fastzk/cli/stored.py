@@ -43,7 +43,7 @@ class StoredClient(Client):
         op: int,
         body: bytes,
         path: str | None,
-        finish: "values.Finish[Any] | None" = None,
+        finish: values.Finish[Any] | None = None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,

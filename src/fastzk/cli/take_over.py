@@ -15,8 +15,6 @@ All nodes begin with one directory, written as ZooKeeper's servers write theirs;
 
 Rule: ZooKeeper is not changed.  Rule: what can fail is looked at before clients are kept out, and may be tried again after that."""
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile

@@ -1,14 +1,12 @@
 from collections.abc import Callable
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from fastzk.client._call import AsyncResult, Call, Waiting
 from fastzk.client._pipeline import Pipeline
 from fastzk.client.watches import WatchFunction, WatchKind
 from fastzk.defs import WatcherType
 from fastzk.errors import FastzkError
-
-_T = TypeVar("_T")
 
 FORKED: str
 MONITOR: int
@@ -23,18 +21,18 @@ class CallerIo(Waiting):
     def is_over(self) -> bool: ...
     @property
     def unanswered(self) -> int: ...
-    def ask(
+    def ask[T](
         self,
         op: int,
         body: bytes,
         path: str | None,
-        finish: Callable[[Any, FastzkError | None], _T] | None,
+        finish: Callable[[Any, FastzkError | None], T] | None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,
         before: Call | None = None,
-    ) -> AsyncResult[_T]: ...
-    def get(self, op: int, body: bytes, path: str | None, finish: Callable[[Any, FastzkError | None], _T] | None) -> _T: ...
+    ) -> AsyncResult[T]: ...
+    def get[T](self, op: int, body: bytes, path: str | None, finish: Callable[[Any, FastzkError | None], T] | None) -> T: ...
     def sleep(self, timeout_ms: int) -> int: ...
     def wake_own(self) -> None: ...
     def attach(self, socket: Any, monitor_fd: int) -> None: ...

@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import wraps
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Self
 
 from fastzk import limits
 from fastzk.client import values
@@ -29,24 +29,21 @@ from fastzk.data import WatchedEvent
 from fastzk.defs import ClientState, EventType
 from fastzk.errors import ConfigurationError
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
-
-def _as_made(
-    init: Callable[Concatenate[Any, _P], None],
-) -> Callable[[Callable[..., None]], Callable[Concatenate[Any, _P], None]]:
+def _as_made[**P](
+    init: Callable[Concatenate[Any, P], None],
+) -> Callable[[Callable[..., None]], Callable[Concatenate[Any, P], None]]:
     """For an __init__() that hands all arguments on to another one: it has their names and types."""
     return lambda own: wraps(init)(own)
 
 
-class _Told(Generic[_T]):
+class _Told[T]:
     """What the client below says of itself."""
 
-    def __init__(self, of: Callable[[Client], _T]) -> None:
+    def __init__(self, of: Callable[[Client], T]) -> None:
         self._of = of
 
-    def __get__(self, client: "AsyncClient", kind: type) -> _T:
+    def __get__(self, client: AsyncClient, kind: type) -> T:
         return self._of(client.blocking)
 
 
@@ -188,7 +185,7 @@ class AsyncClient(AsyncCalls):
                 self.blocking.remove_watch_async(path, on_event)
             raise
 
-    async def retry(self, func: Callable[_P, Awaitable[_T]], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    async def retry[**P, T](self, func: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """What an async function gives, called again for as long as it fails for want of a connection; see Client.retry."""
         return await self.blocking.retry.in_loop(func, *args, **kwargs)
 

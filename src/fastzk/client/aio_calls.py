@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from functools import wraps
 from types import TracebackType
-from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, cast, overload
+from typing import Any, Concatenate, Literal, Self, cast, overload
 
 from fastzk.client import values
 from fastzk.client.event_loop import EventLoop, InLoop
@@ -24,13 +24,10 @@ from fastzk.data import ZnodeStat
 from fastzk.defs import ANY_VERSION
 from fastzk.errors import AnswerLostError
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
-
-def awaited(
-    method: Callable[Concatenate[Any, _P], _T],
-) -> Callable[Concatenate["AsyncCalls", _P], Coroutine[Any, Any, _T]]:
+def awaited[T, **P](
+    method: Callable[Concatenate[Any, P], T],
+) -> Callable[Concatenate[AsyncCalls, P], Coroutine[Any, Any, T]]:
     """A blocking call as one of AsyncCalls: its _async twin is asked, and awaited.  A watch function is called in the loop."""
     blocking: Any = method
     code = blocking.__code__
@@ -47,7 +44,7 @@ def awaited(
     exec(text, made)
     call = made["call"]
     call.__defaults__, call.__kwdefaults__ = blocking.__defaults__, blocking.__kwdefaults__
-    return cast(Callable[Concatenate["AsyncCalls", _P], Coroutine[Any, Any, _T]], wraps(method)(call))
+    return cast(Callable[Concatenate["AsyncCalls", P], Coroutine[Any, Any, T]], wraps(method)(call))
 
 
 class AsyncCalls:
@@ -62,11 +59,11 @@ class AsyncCalls:
         """Waits until a function that link() is given has been called, by whatever thread."""
         return self.loop.until(link)
 
-    def in_loop(self, function: Callable[[_T], object], then: Callable[[Any], object] | None = None) -> InLoop[_T]:
+    def in_loop[T](self, function: Callable[[T], object], then: Callable[[Any], object] | None = None) -> InLoop[T]:
         """A function for other threads, which has this one called in the loop.  then: is given what it returns."""
         return InLoop(self.loop, function, then)
 
-    async def result(self, result: AsyncResult[_T], timeout: float | None = None) -> _T:
+    async def result[T](self, result: AsyncResult[T], timeout: float | None = None) -> T:
         """What an _async call of the client below gives.  Raises what that call does, and ClientTimeoutError."""
         if not result.ready():
             result.in_any_order()  # what this thread asks for meanwhile is other tasks'
@@ -164,13 +161,13 @@ class AsyncCalls:
 
     # ---- several at once
 
-    def transaction(self, check: bool = False) -> "AsyncTransaction":
+    def transaction(self, check: bool = False) -> AsyncTransaction:
         """Writes that are done together or not at all: add them, then await its commit(); `async with` does so at its end.
 
         check: when they are not done, that is raised; otherwise only the results tell it."""
         return AsyncTransaction(self, check)
 
-    def multi_read(self, linearizable: bool | None = None) -> "AsyncMultiRead":
+    def multi_read(self, linearizable: bool | None = None) -> AsyncMultiRead:
         """Several reads that are answered together: add them, then await its commit()."""
         return AsyncMultiRead(self, linearizable)
 

@@ -6,7 +6,7 @@ Rule: paths that a user names are the user's; the chroot is put in front in _ful
 
 import os
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from fastzk.client import values
 from fastzk.client._caller_io import FORKED
@@ -18,8 +18,6 @@ from fastzk.data import ACL
 from fastzk.defs import WatcherType
 from fastzk.errors import ConnectionClosedError, FastzkError, ForkedError
 from fastzk.wire import records
-
-_T = TypeVar("_T")
 
 
 class Caller:
@@ -38,35 +36,35 @@ class Caller:
         if os.getpid() != self._pid:
             raise ForkedError(FORKED)
 
-    def _result(self, path: str | None, finish: "values.Finish[_T] | None" = None) -> AsyncResult[_T]:
+    def _result[T](self, path: str | None, finish: values.Finish[T] | None = None) -> AsyncResult[T]:
         """One that is completed by steps of the client's own."""
         driver = self._driver
         return AsyncResult(driver.callbacks.put if driver is not None else _no_dispatch, finish, path)
 
-    def _call(
+    def _call[T](
         self,
         request: Any,
         path: str | None,
-        finish: "values.Finish[_T] | None" = None,
+        finish: values.Finish[T] | None = None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,
         before: Call | None = None,
-    ) -> AsyncResult[_T]:
+    ) -> AsyncResult[T]:
         """Sends a request whose paths are full ones; path is the user's.  before: what leaves just before it."""
         return self._ask(request.op, values.encode_request(request), path, finish, watch, function, removes, before)
 
-    def _ask(
+    def _ask[T](
         self,
         op: int,
         body: bytes,
         path: str | None,
-        finish: "values.Finish[_T] | None" = None,
+        finish: values.Finish[T] | None = None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,
         before: Call | None = None,
-    ) -> AsyncResult[_T]:
+    ) -> AsyncResult[T]:
         """As _call(), with the request encoded."""
         if function is not None:
             values.check_watch(function)
@@ -74,7 +72,7 @@ class Caller:
         if driver is not None:
             return driver.lane.ask(op, body, path, finish, watch, function, removes, before)
         self._check_process()
-        result: AsyncResult[_T] = self._result(path, finish)
+        result: AsyncResult[T] = self._result(path, finish)
         result.complete(None, ConnectionClosedError("the client is not started"))
         return result
 
@@ -82,28 +80,28 @@ class Caller:
         """_ask(), for very many."""
         return self._ask if self._driver is None else self._driver.lane.ask
 
-    def _get(self, op: int, body: bytes, path: str, finish: "values.Finish[_T]") -> _T:
+    def _get[T](self, op: int, body: bytes, path: str, finish: values.Finish[T]) -> T:
         """As _ask() and get(), by this thread alone where that can be."""
         driver = self._driver
         if driver is None:
             return self._ask(op, body, path, finish).get()
         return driver.lane.get(op, body, path, finish)
 
-    def _read(
+    def _read[T](
         self,
         request: Any,
         path: str | None,
-        finish: "values.Finish[_T]",
+        finish: values.Finish[T],
         linearizable: bool | None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
-    ) -> AsyncResult[_T]:
+    ) -> AsyncResult[T]:
         """Sends a read, behind a sync in the same message if it is to be linearizable (None: as the client is)."""
         if not self._is_linearizable(linearizable):
             return self._call(request, path, finish, watch, function)
         synced: AsyncResult[Any] = self._result(path)
 
-        def finish_if_synced(reply: Any, error: FastzkError | None) -> _T:
+        def finish_if_synced(reply: Any, error: FastzkError | None) -> T:
             # Answers come in order, so this one is there.
             if synced.exception is not None:
                 raise synced.exception

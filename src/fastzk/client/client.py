@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from random import Random
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from fastzk import limits
 from fastzk.addresses import TLS_SCHEMES, scheme_of
@@ -46,7 +46,6 @@ from fastzk.transport.spoken import advice
 if TYPE_CHECKING:
     from fastzk.client.tls import Tls
 
-_T = TypeVar("_T")
 Listener = Callable[[ClientState], object]
 _ADD = int(OpCode.ADD)
 AS_MADE = -1.0  # a time for start(): the client's own connect_timeout
@@ -380,17 +379,17 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
                 self.remove_listener(listener)
 
 
-def _make_tls(*what: Any) -> "Tls":
+def _make_tls(*what: Any) -> Tls:
     from fastzk.client.tls import Tls  # with ssl: nobody else waits for it
 
     return Tls(*what)
 
 
-def _weakly(method: Callable[[_T], None]) -> Callable[[_T], None]:
+def _weakly[T](method: Callable[[T], None]) -> Callable[[T], None]:
     """A method that does not keep its object; nothing is done when that is gone."""
     reference = weakref.WeakMethod(method)
 
-    def call(argument: _T) -> None:
+    def call(argument: T) -> None:
         alive = reference()
         if alive is not None:
             alive(argument)

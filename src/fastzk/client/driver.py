@@ -55,7 +55,7 @@ class Driver:
     """Runs one Session from start to stop."""
 
     def __init__(
-        self, session: Session, on_state: Callable[[KeeperState], None], resolver: Resolver = resolve, tls: "Tls | None" = None
+        self, session: Session, on_state: Callable[[KeeperState], None], resolver: Resolver = resolve, tls: Tls | None = None
     ) -> None:
         """on_state is called by the own thread at every change, before anything that follows it is delivered.  tls: connections are
         inside TLS.
@@ -82,7 +82,7 @@ class Driver:
 
             try:
                 self._tunnels = Tunnels(tls)
-            except (OSError, RuntimeError):
+            except OSError, RuntimeError:
                 self._context.term()
                 raise
         # Of the own thread alone.

@@ -9,23 +9,21 @@ import contextlib
 from collections import deque
 from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import Any, Generic, TypeVar
-
-_T = TypeVar("_T")
+from typing import Any
 
 
-class InLoop(Generic[_T]):
+class InLoop[T]:
     """A function for other threads, which has one of the user's called in the loop.  Two of the same function are equal."""
 
     __slots__ = ("_loop", "function", "then")
 
-    def __init__(self, loop: "EventLoop", function: Callable[[_T], object], then: Callable[[Any], object] | None) -> None:
+    def __init__(self, loop: EventLoop, function: Callable[[T], object], then: Callable[[Any], object] | None) -> None:
         """then: is given what the function, or its coroutine, returns."""
         self._loop = loop
         self.function = function
         self.then = then
 
-    def __call__(self, argument: _T) -> None:
+    def __call__(self, argument: T) -> None:
         self._loop.call(partial(self._loop.run, self), argument)
 
     def __eq__(self, other: object) -> bool:
@@ -93,7 +91,7 @@ class EventLoop:
 
     # ---- the user's functions
 
-    def run(self, call: InLoop[_T], argument: _T) -> None:
+    def run[T](self, call: InLoop[T], argument: T) -> None:
         """In the loop, which is told what a function raises."""
         made = call.function(argument)
         if asyncio.iscoroutine(made):
@@ -120,7 +118,7 @@ def report(function: Callable[..., object], error: BaseException) -> None:
     asyncio.get_running_loop().call_exception_handler({"message": f"{function!r} failed", "exception": error})
 
 
-async def _after(before: asyncio.Task[Any], coroutine: Coroutine[Any, Any, _T]) -> _T:
+async def _after[T](before: asyncio.Task[Any], coroutine: Coroutine[Any, Any, T]) -> T:
     try:
         await asyncio.wait([before])
         return await coroutine

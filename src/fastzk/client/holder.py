@@ -17,7 +17,7 @@ sequential create may have left a znode whose name nobody heard.
 Rule: paths, arguments and results are those of a Client; what is read passes through."""
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from fastzk.client import values
 from fastzk.client.call import Call
@@ -31,7 +31,6 @@ from fastzk.defs import ANY_VERSION, OpCode, WatcherType
 from fastzk.errors import ErrorCode, FastzkError, SessionExpiredError, error_for
 from fastzk.wire import records
 
-_T = TypeVar("_T")
 _WRITES = (
     OpCode.CREATE,
     OpCode.CREATE2,
@@ -55,7 +54,7 @@ class Calls(Reads, Writes):
     auth_data: list[tuple[str, str | bytes]]
 
     @property
-    def _unchecked(self) -> "Calls":
+    def _unchecked(self) -> Calls:
         """The client itself, for giving back what was taken: that is due all the more when a lock is lost."""
         return self
 
@@ -96,28 +95,28 @@ class HolderClient(Calls):
 
     # ---- what the calls are made of
 
-    def _call(
+    def _call[T](
         self,
         request: Any,
         path: str | None,
-        finish: "values.Finish[_T] | None" = None,
+        finish: values.Finish[T] | None = None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,
         before: Call | None = None,
-    ) -> AsyncResult[_T]:
+    ) -> AsyncResult[T]:
         if request.op not in _WRITES:
             return self._client._call(request, path, finish, watch, function, removes, before)
         assert finish is not None, "every write has one"
         if self._is_lost():
-            refused: AsyncResult[_T] = self._result(path)
+            refused: AsyncResult[T] = self._result(path)
             refused.complete(None, self._loss())
             return refused
         is_multi = request.op == OpCode.MULTI
         check = records.Check(self._full(self._znode), ANY_VERSION)
         operations = [check, *(request.operations if is_multi else [request])]
 
-        def finish_checked(reply: Any, error: FastzkError | None) -> _T:
+        def finish_checked(reply: Any, error: FastzkError | None) -> T:
             if isinstance(error, SessionExpiredError):
                 raise self._loss()
             if error is not None:
@@ -132,22 +131,22 @@ class HolderClient(Calls):
 
         return self._client._call(records.Multi(operations), path, finish_checked)
 
-    def _ask(
+    def _ask[T](
         self,
         op: int,
         body: bytes,
         path: str | None,
-        finish: "values.Finish[_T] | None" = None,
+        finish: values.Finish[T] | None = None,
         watch: WatchKind | None = None,
         function: WatchFunction | None = None,
         removes: WatcherType | None = None,
         before: Call | None = None,
-    ) -> AsyncResult[_T]:
+    ) -> AsyncResult[T]:
         assert op not in _WRITES, "what is encoded already cannot be checked"
         return self._client._ask(op, body, path, finish, watch, function, removes, before)
 
-    def _get(self, op: int, body: bytes, path: str, finish: "values.Finish[_T]") -> _T:
+    def _get[T](self, op: int, body: bytes, path: str, finish: values.Finish[T]) -> T:
         return self._client._get(op, body, path, finish)
 
-    def _result(self, path: str | None, finish: "values.Finish[_T] | None" = None) -> AsyncResult[_T]:
+    def _result[T](self, path: str | None, finish: values.Finish[T] | None = None) -> AsyncResult[T]:
         return self._client._result(path, finish)

@@ -12,7 +12,7 @@ Rule: what is wrong with a path is raised here, all else belongs to the znode th
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import repeat
-from typing import Any, TypeVar
+from typing import Any
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
@@ -35,7 +35,6 @@ _FEW = 256
 
 _Ask = Callable[..., AsyncResult[Any]]
 _Call = tuple[str, bytes]  # path and body
-_T = TypeVar("_T")
 
 
 def get(client: Caller, paths: Iterable[str]) -> list[AsyncResult[tuple[bytes, ZnodeStat]]]:
@@ -86,12 +85,12 @@ def _same(client: Caller, multi: int, op: int, paths: list[str], tail: bytes, mo
     return _outcomes(ask, op, asked, ask_for, lambda group: _calls(chroot, group, tail), wait)
 
 
-def _outcomes(
+def _outcomes[T](
     ask: _Ask,
     op: int,
-    asked: Sequence[tuple[_T, AsyncResult[Any]]],
-    ask_for: Callable[[_T], AsyncResult[Any]],
-    calls_of: Callable[[_T], Sequence[_Call]],
+    asked: Sequence[tuple[T, AsyncResult[Any]]],
+    ask_for: Callable[[T], AsyncResult[Any]],
+    calls_of: Callable[[T], Sequence[_Call]],
     wait: Wait,
 ) -> Iterator[Any]:
     """Values and errors, in order."""

@@ -86,7 +86,7 @@ class Pages:
         return client._ask(_GET_CHILDREN2, body, self._path, _page_of, kind, watch).in_any_order()  # it is asked for ahead
 
 
-async def names_awaited(calls: "AsyncCalls", pages: Pages) -> AsyncIterator[str]:
+async def names_awaited(calls: AsyncCalls, pages: Pages) -> AsyncIterator[str]:
     """All names, for asyncio."""
     while pages.asked is not None:
         await calls.result(pages.asked, pages.timeout)

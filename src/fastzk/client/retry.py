@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 from random import Random
 from types import CoroutineType
-from typing import ParamSpec, TypeVar, cast
+from typing import cast
 
 from fastzk.client.values import is_async
 from fastzk.errors import (
@@ -18,9 +18,6 @@ from fastzk.errors import (
     RetryFailedError,
     SessionExpiredError,
 )
-
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 
 class Backoff:
@@ -70,12 +67,12 @@ class Retry:
         always = (ConnectionLoss, OperationTimeoutError)
         self._causes = (*always, SessionExpiredError) if ignore_expire else always
 
-    def __call__(self, func: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    def __call__[**P, T](self, func: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """What func gives.  Raises RetryFailedError, or what func raises that is no reason to try again.
 
         Of an async function, or one that gives a coroutine, it is to be awaited, as in_loop()."""
         if is_async(func):
-            return cast(_T, self.in_loop(cast(Callable[_P, Awaitable[object]], func), *args, **kwargs))
+            return cast(T, self.in_loop(cast(Callable[P, Awaitable[object]], func), *args, **kwargs))
         pause_s = self._pauses()
         while True:
             try:
@@ -85,10 +82,10 @@ class Retry:
                 self._sleep(pause_s(error))
         if not isinstance(given, CoroutineType):
             return given
-        begun, again = [given], cast(Callable[_P, Awaitable[object]], func)
-        return cast(_T, self.in_loop(lambda: begun.pop() if begun else again(*args, **kwargs)))
+        begun, again = [given], cast(Callable[P, Awaitable[object]], func)
+        return cast(T, self.in_loop(lambda: begun.pop() if begun else again(*args, **kwargs)))
 
-    async def in_loop(self, func: Callable[_P, Awaitable[_T]], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    async def in_loop[**P, T](self, func: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """The same for asyncio."""
         import asyncio  # which a client for threads does without
 

@@ -37,11 +37,11 @@ class Link:
 
     def __init__(
         self,
-        context: "zmq.Context[zmq.Socket[bytes]]",
+        context: zmq.Context[zmq.Socket[bytes]],
         address: Address,
         attempt: int,
         connect_s: float,
-        tunnel: "Tunnel | None" = None,
+        tunnel: Tunnel | None = None,
     ) -> None:
         """Starts to connect.  attempt: another for each link of the context.  tunnel: to the address, inside TLS.
 

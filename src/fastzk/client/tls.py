@@ -3,8 +3,6 @@
 Rules: files are PEM or PKCS #12, and are read anew for each connection, so new ones need no restart; while they cannot be
 used, what was read before is.  Only a client with TLS imports this."""
 
-from __future__ import annotations
-
 import logging
 import ssl
 from pathlib import Path

@@ -8,8 +8,6 @@ Rules:
   * Only the thread touches what Relay knows; others have it called there.
   * What went wrong is known before libzmq sees the end of its connection."""
 
-from __future__ import annotations
-
 import errno
 import os
 import select

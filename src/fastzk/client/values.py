@@ -8,7 +8,7 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import partial
 from numbers import Real
-from typing import Any, TypeVar
+from typing import Any
 
 from fastzk import paths
 from fastzk.client._values import acls_and_stat as acls_and_stat
@@ -31,10 +31,9 @@ from fastzk.defs import CreateMode, WatcherType
 from fastzk.errors import BadArgumentsError, FastzkError, InvalidPathError, NodeExistsError
 from fastzk.wire import jute, records
 
-_T = TypeVar("_T")
 TTL_MS_MAX = 0xFFFFFFFFFF  # five bytes of ephemeralOwner hold it
 _CO_COROUTINE = 0x80  # as in `inspect`, which takes long to import
-Finish = Callable[[Any, FastzkError | None], _T]
+type Finish[T] = Callable[[Any, FastzkError | None], T]
 
 # ---- arguments
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import chain, islice
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from fastzk import paths
 from fastzk.client import many, values
@@ -21,7 +21,6 @@ from fastzk.defs import ANY_VERSION, OpCode
 from fastzk.errors import AnswerLostError, FastzkError, NoNodeError
 from fastzk.wire import records
 
-_T = TypeVar("_T")
 _SET_DATA = int(OpCode.SET_DATA)
 _CHILDREN = 100_000  # of a znode that is deleted with all below it: so many trees are looked through before they go
 _PART = 1000  # of very many znodes: so many are asked for at a time, since what they hold is all in memory

@@ -16,7 +16,7 @@ from fastzk.client._resources import descriptors_left, threads_left
 _STARTING = threading.Lock()
 
 
-def running_context(descriptors: int, threads: int) -> "zmq.Context[zmq.Socket[bytes]]":
+def running_context(descriptors: int, threads: int) -> zmq.Context[zmq.Socket[bytes]]:
     """For a client that needs so many of each, libzmq's included.  Raises OSError, which says what is lacking."""
     _check_scheduling()
     with _STARTING:

@@ -1,7 +1,5 @@
 """The command `fastzk-node`: words to a configuration, and into the supervisor."""
 
-from __future__ import annotations
-
 import argparse
 import functools
 import gc
@@ -218,9 +216,9 @@ def _check_listeners(listeners: Mapping[str, Address | None]) -> None:
 class _Parser(argparse.ArgumentParser):
     """Tells of a mistake in one line, and what may have been meant."""
 
-    def format_help(self) -> str:
+    def format_help(self, formatter: argparse.HelpFormatter | None = None) -> str:
         self.formatter_class = argparse.RawDescriptionHelpFormatter  # as wide as the terminal
-        return super().format_help()
+        return super().format_help(formatter)
 
     def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
         options, unknown = self.parse_known_args(args, namespace)

@@ -55,7 +55,7 @@ class Membership:
                 return uid
         return 0
 
-    def is_step(self, following: "Membership") -> bool:
+    def is_step(self, following: Membership) -> bool:
         """Whether `following` may come next: a quorum of either then shares a voter with each quorum of the other."""
         if self.is_joint:
             return not following.is_joint and following.voters == self.voters

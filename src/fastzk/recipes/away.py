@@ -13,7 +13,7 @@ import time
 import weakref
 from collections.abc import Callable
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from fastzk import limits
 from fastzk.client.client import Client
@@ -24,7 +24,6 @@ from fastzk.errors import ConnectionLoss, ThrottledOpError
 from fastzk.recipes.rounds import Rounds
 from fastzk.recipes.waiting import News, Steps, left_until
 
-_T = TypeVar("_T")
 # The client was stopped: a call says so, and does not wait.
 _OVER = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)
 PASSING = (ConnectionLoss, ThrottledOpError)
@@ -99,7 +98,7 @@ class Pauses:
         self._client, self._is_blocking = client, blocking
         self._backoff = Backoff(limits.BACKOFF_FIRST_S, limits.BACKOFF_MAX_S, Random())
 
-    def admitted(self, news: News, what: str, ends: float | None, ask: Callable[[], _T]) -> Steps[_T]:
+    def admitted[T](self, news: News, what: str, ends: float | None, ask: Callable[[], T]) -> Steps[T]:
         """What a call gives, as soon as a quota allows it.  Raises as after()."""
         while True:
             try:

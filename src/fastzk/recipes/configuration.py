@@ -244,7 +244,7 @@ class Configuration:
             return Settings(0 if stat is None else stat.version, {}, 0.0)
         try:
             values = json.loads(data)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             values = None
         if not isinstance(values, dict):
             raise ValueError(f"{self.path} holds no configuration: {data[:80]!r}")

@@ -23,7 +23,7 @@ import struct
 from collections.abc import Callable
 from contextlib import suppress
 from numbers import Integral
-from typing import Any, Generic, Self, TypeVar, cast
+from typing import Any, Self, TypeVar, cast
 
 from fastzk import paths
 from fastzk.client.client import Client
@@ -46,7 +46,7 @@ from fastzk.recipes.contenders import Place, number_of, numbered
 from fastzk.recipes.waiting import News, Steps, wait_through
 from fastzk.recipes.znodes import check_type, checked_client
 
-Number = TypeVar("Number", int, float)
+Number = TypeVar("Number", int, float)  # for the annotations of users
 
 _CURATOR = struct.Struct(">i")
 _KIND = "__add__"
@@ -63,7 +63,7 @@ def _has_slips(line: AsyncResult[ZnodeStat | None]) -> bool:
     return line.value is not None and line.value.children_count > 0
 
 
-class Counter(Generic[Number]):
+class Counter[Number: (int, float)]:
     """A shared int, or float if the default is one (kazoo: Counter)."""
 
     def __init__(self, client: Client, path: str, default: Number = 0, support_curator: bool = False) -> None:
@@ -164,7 +164,7 @@ class Counter(Generic[Number]):
         added = self.client._add(self.path, amount)
         try:
             after = added.get()
-        except (NoNodeError, BadArgumentsError, UnimplementedError):
+        except NoNodeError, BadArgumentsError, UnimplementedError:
             return None
         self._added_count += 1
         self._is_awaited = line is not None and _has_slips(line)
@@ -178,7 +178,7 @@ class Counter(Generic[Number]):
         written = self.client.set_async(self.path, self._encode(before + amount), version)
         try:
             self._version = written.get().version
-        except (BadVersionError, NoNodeError):
+        except BadVersionError, NoNodeError:
             self._is_contended = True
             return None
         self._is_contended = _has_slips(line)
@@ -210,7 +210,7 @@ class Counter(Generic[Number]):
         """True when there will be news of it."""
         try:
             return self.client.get(slip, watch=news.at(self.client, slip))[0].startswith(_TO_MAKE)
-        except (NoNodeError, NoAuthError):
+        except NoNodeError, NoAuthError:
             return False
 
     def _made(self, place: Place) -> Number | None:
@@ -249,7 +249,7 @@ class Counter(Generic[Number]):
                     after = total + self._type(data[1:].decode())
                     self._encode(after)
                     found[slip], total = total, after
-            except (NoNodeError, NoAuthError):
+            except NoNodeError, NoAuthError:
                 continue  # its maker has died, or makes it himself
             except ValueError:
                 if slip == place.path:
@@ -266,7 +266,7 @@ class Counter(Generic[Number]):
             transaction.set_data(slip, _MADE + repr(before).encode(), 0)
         try:
             stat, *_ = transaction.commit(check=True)
-        except (BadVersionError, NoNodeError):
+        except BadVersionError, NoNodeError:
             return False
         except NoAuthError:
             if len(found) == 1:

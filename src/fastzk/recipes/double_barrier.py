@@ -16,7 +16,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any
 from uuid import uuid4
 
 from fastzk import paths
@@ -29,7 +29,6 @@ from fastzk.recipes.away import Pauses
 from fastzk.recipes.waiting import Deadline, News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, check_type, checked_client, data_of, delete_later, delete_surely, with_parents
 
-_T = TypeVar("_T")
 _READY = "ready"
 
 
@@ -160,10 +159,10 @@ class DoubleBarrier:
     def _answer_s(self) -> float | None:
         return self._deadline.answer_s
 
-    def _retry(self, ask: Callable[[], _T]) -> Steps[_T]:
+    def _retry[T](self, ask: Callable[[], T]) -> Steps[T]:
         """Through lost connections and sessions, and a quota.  Raises ClientTimeoutError."""
 
-        def ask_in_time() -> _T:
+        def ask_in_time() -> T:
             try:
                 return ask()
             except ConnectionLoss:
@@ -199,7 +198,7 @@ class DoubleBarrier:
                     patiently(self.client.create, self._ready, timeout=self._answer_s)
                 else:
                     patiently(self.client.set, self._ready, b"", ready.version, timeout=self._answer_s)
-            except (NodeExistsError, NoNodeError, BadVersionError):
+            except NodeExistsError, NoNodeError, BadVersionError:
                 pass  # another one was faster: the next look shows it
         return True
 

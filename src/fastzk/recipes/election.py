@@ -16,7 +16,6 @@ give it to what is outside of these servers."""
 import threading
 from collections.abc import Callable
 from types import TracebackType
-from typing import ParamSpec
 
 from fastzk.client.client import Client
 from fastzk.client.holder import Calls, HolderClient
@@ -27,8 +26,6 @@ from fastzk.recipes.holding import LockLostError, LossListener
 from fastzk.recipes.interruption import Interrupted, Interruption
 from fastzk.recipes.lock import Lock
 from fastzk.recipes.znodes import Identifier
-
-_P = ParamSpec("_P")
 
 GRACE_S = 1.0  # who looks at is_leader, or listens, has so long to end by itself once the lead is lost
 
@@ -62,7 +59,7 @@ class Election:
         """Takes a listener off."""
         self.lock.remove_listener(listener)
 
-    def run(self, func: Callable[_P, object], /, *args: _P.args, **kwargs: _P.kwargs) -> None:
+    def run[**P](self, func: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Waits until elected, and leads until the function returns.  Returns at once when cancel() ends the waiting.
 
         Raises LockLostError when the lead is lost, or may be since no server was reached for as long as a session lives, and the

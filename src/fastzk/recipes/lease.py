@@ -135,7 +135,7 @@ def _holder_at(client: Client, path: str) -> object:
     """Who has had a lease last, if that can be known."""
     try:
         return _record(client.get(paths.join(path, _RECORD))[0]).get("holder")
-    except (NoNodeError, NoAuthError):
+    except NoNodeError, NoAuthError:
         return None
 
 
@@ -150,7 +150,7 @@ def _read(client: Client, znode: str) -> dict[str, Any]:
     return found
 
 
-def _look(watching: "weakref.ref[NonBlockingLease]", data: bytes | None, stat: ZnodeStat | None) -> bool:
+def _look(watching: weakref.ref[NonBlockingLease], data: bytes | None, stat: ZnodeStat | None) -> bool:
     """The record is this now; False when that is of no use to anybody any more."""
     lease = watching()
     if lease is None:

@@ -22,7 +22,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from types import TracebackType
-from typing import ClassVar, TypeVar
+from typing import ClassVar
 
 from fastzk.client.client import Client
 from fastzk.client.flag import seconds_for_lock
@@ -42,7 +42,6 @@ from fastzk.recipes.holding import Hold, LockLostError, LossListener, LossListen
 from fastzk.recipes.waiting import News, Steps, check_may_wait, left_until, wait_through
 from fastzk.recipes.znodes import Identifier, checked_client, data_of, texts_of
 
-_T = TypeVar("_T")
 _WRITER, _READER = "__lock__", "__rlock__"
 # The place is no more, or nobody knows whether it is; nothing was promised yet, so another one is taken at the end of the line.
 _LOST_PLACE = (ConnectionLoss, SessionExpiredError, NoNodeError)
@@ -133,7 +132,7 @@ class Lock:
         has_turn: list[bool] = []
         try:
             # The answer is in the list before a Ctrl-C can be raised; an assignment would lose it.
-            has_turn.extend(map(self._turn.acquire, [blocking], [seconds_for_lock(timeout if blocking else None)]))
+            has_turn.extend(map(self._turn.acquire, [blocking], [seconds_for_lock(timeout if blocking else None)], strict=True))
             if has_turn == [False] and blocking:
                 raise ClientTimeoutError
             if has_turn == [True] and wait_through(self.take(blocking, ends)):
@@ -246,7 +245,7 @@ class Lock:
         """Lines up and waits; False when it would have to wait."""
         what = f"the lock {self.path}"
 
-        def admitted(step: Callable[[float | None], _T]) -> Steps[_T]:
+        def admitted[T](step: Callable[[float | None], T]) -> Steps[T]:
             return pauses.admitted(self.news, what, ends, lambda: step(left_until(ends)))
 
         before = yield from admitted(place.enter)

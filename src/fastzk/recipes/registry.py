@@ -134,6 +134,6 @@ def decode(text: str, service: str) -> Instance | None:
         payload = dict(record.get("payload") or {})
         payload.pop("@class", None)  # Curator's word for the type that it had in Java
         return Instance(record["name"], record["id"], record.get("address") or "", record.get("port"), payload)
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         _log.warning("below %s is something that is no record of an instance: %r", service, text[:80])
         return None

@@ -128,7 +128,7 @@ class Taker:
             while True:
                 try:
                     return (yield from self._wait_for_item())
-                except (ConnectionClosedError, AnswerLostError):
+                except ConnectionClosedError, AnswerLostError:
                     raise
                 except SessionExpiredError:
                     continue
@@ -165,7 +165,7 @@ class Taker:
             return self.client.get(paths.join(self._taken, item.name), linearizable=True)[0] == self._id
         except ConnectionClosedError:
             raise
-        except (NoNodeError, SessionExpiredError):
+        except NoNodeError, SessionExpiredError:
             return False
 
     def consume(self) -> bool:

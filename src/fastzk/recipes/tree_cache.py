@@ -25,7 +25,7 @@ from enum import IntEnum
 from functools import partial
 from itertools import islice
 from types import TracebackType
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 from fastzk import paths
 from fastzk.client.client import Client
@@ -81,7 +81,6 @@ class TreeEvent(NamedTuple):
 
 
 Listener = Callable[[TreeEvent], object]
-_L = TypeVar("_L", bound=Listener)
 
 
 class TreeCache:
@@ -133,7 +132,7 @@ class TreeCache:
         self._listeners.clear()
         self._end(ConnectionClosedError(f"the copy of {self.path} was closed"))
 
-    def listen(self, listener: _L) -> _L:
+    def listen[L: Listener](self, listener: L) -> L:
         """Has a function called with each TreeEvent from now on; before start(), of all that is there, too.
 
         Raises TypeError for an async one."""

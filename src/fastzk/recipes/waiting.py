@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Callable, Generator
 from types import TracebackType
-from typing import Self, TypeVar, cast
+from typing import Self, cast
 
 from fastzk.client.client import Client
 from fastzk.client.flag import Flag
@@ -28,7 +28,6 @@ from fastzk.defs import EventType
 from fastzk.errors import CancelledError, ClientTimeoutError
 
 ANSWER_S = 1.0  # however little is left of a timeout, a server has so long to answer
-_T = TypeVar("_T")
 _REMOVED = (EventType.DATA_WATCH_REMOVED, EventType.CHILD_WATCH_REMOVED)
 
 
@@ -102,7 +101,7 @@ class News(Flag):
 
 
 # Yields what is waited for, and for how many seconds at most (None: for ever); is sent whether it came.
-Steps = Generator[tuple[News, float | None], bool, _T]
+type Steps[T] = Generator[tuple[News, float | None], bool, T]
 
 
 # What threads wait for in wait_through(), by their numbers.
@@ -115,7 +114,7 @@ def wake(thread_id: int) -> None:
         news.set()
 
 
-def wait_through(steps: Steps[_T]) -> _T:
+def wait_through[T](steps: Steps[T]) -> T:
     """Takes all steps in this thread, and gives what the recipe does."""
     thread_id = threading.get_ident()
     try:
@@ -124,7 +123,7 @@ def wait_through(steps: Steps[_T]) -> _T:
             _awaited[thread_id] = news
             news, timeout_s = steps.send(news.wait(timeout_s))
     except StopIteration as done:
-        return cast(_T, done.value)
+        return cast(T, done.value)
     finally:
         steps.close()  # of use when the waiting itself was interrupted
         _awaited.pop(thread_id, None)

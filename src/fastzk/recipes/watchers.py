@@ -16,7 +16,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from fastzk.client.client import Client
 from fastzk.client.results import AsyncResult
@@ -26,8 +26,6 @@ from fastzk.defs import KeeperState
 from fastzk.errors import AnswerLostError, ConnectionClosedError, NoNodeError, SessionExpiredError
 from fastzk.recipes.away import PASSING, again_after
 from fastzk.recipes.znodes import checked_client
-
-_F = TypeVar("_F", bound=Callable[..., object])
 
 _ENDS = (KeeperState.CLOSED, KeeperState.AUTH_FAILED)
 
@@ -57,7 +55,7 @@ class _Watcher(ABC):
         if func is not None:
             self(func)
 
-    def __call__(self, func: _F) -> _F:
+    def __call__[F: Callable[..., object]](self, func: F) -> F:
         """Registers the function and calls it for the first time.  Raises what a read does, and TypeError for an async function:
         recipes.aio has a watch for it."""
         check_function(func, "func")
@@ -167,6 +165,6 @@ def _takes(func: Callable[..., object], count: int) -> bool:
     """True when a function can be called with so many arguments."""
     try:
         inspect.signature(func).bind(*range(count))
-    except (TypeError, ValueError):  # a ValueError is that of a builtin without a signature
+    except TypeError, ValueError:  # a ValueError is that of a builtin without a signature
         return False
     return True

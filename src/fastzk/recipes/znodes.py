@@ -4,7 +4,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
 from numbers import Integral, Real
-from typing import Any, TypeVar
+from typing import Any
 
 from fastzk import paths
 from fastzk.client.client import Client
@@ -15,7 +15,6 @@ from fastzk.defs import ClientState
 from fastzk.errors import NoNodeError, SessionExpiredError, ThrottledOpError
 from fastzk.recipes.away import PASSING, again_after
 
-_T = TypeVar("_T")
 _NUMBERS: dict[type, type] = {int: Integral, float: Real}
 Identifier = str | bytes | None  # what somebody says of himself
 # By client, the znodes that it would have deleted by now but for a quota.
@@ -56,7 +55,7 @@ def texts_of(client: Client, parent: str, names: Iterable[str]) -> list[str]:
     return found
 
 
-def with_parents(client: Client, path: str, create: Callable[[], _T], timeout_s: float | None = None) -> _T:
+def with_parents[T](client: Client, path: str, create: Callable[[], T], timeout_s: float | None = None) -> T:
     """Calls what makes a znode, and once more with its parents, if they are missing.
 
     Unlike makepath it does not go on when its caller was interrupted: what that one deletes then stays away."""
@@ -76,7 +75,7 @@ def delete_surely(client: Client, path: str, timeout_s: float | None = None) -> 
         return True
     try:
         return client._unchecked.delete(path, timeout=timeout_s)
-    except (NoNodeError, SessionExpiredError):
+    except NoNodeError, SessionExpiredError:
         return False
     except BaseException as error:
         delete_later(client, path)

@@ -7,8 +7,6 @@ moment; SESSION_SPARED_MAX times, until it is heard of again: a process that end
 Rule: time is the caller's monotonic milliseconds.  Sessions wait in buckets of `bucket_ms`: a touch moves one dict entry, and
 a session expires in (timeout, timeout + grace_ms + bucket_ms] after it was last heard of, never earlier."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from fastzk.limits import SESSION_SPARED_MAX

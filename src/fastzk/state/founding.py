@@ -19,8 +19,6 @@ Why a word of who is rejoining changes nothing: a founder that has not heard the
 and if enough of them took it for the sign of a past nobody could ever lead.
 Rule: values in, state out; it is written down (storage/soundness.py) before it is acted on."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from enum import Enum
 

@@ -14,8 +14,6 @@ Rule: what one node says of itself no other passes on, so that no error outlives
             1027     the version of the last members that it knows to be committed, unless that is 0
             1028     1, while it writes a snapshot and its turn for that lasts (node/engine/snapshots.py)"""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from fastzk.state.founding import SoundState

@@ -21,8 +21,6 @@ not carried out again because its leader died over it (Z10).
 Rules: values only, canonical: equal members are equal bytes, and other bytes are refused.  Text of clients (a server's
 specification, /zookeeper/config) is ZooKeeper's and is written here, read in state/reconfig.py."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace

@@ -17,8 +17,6 @@ Theory of operation.  Members change in up to three steps, each of which is safe
 Rule: what cannot be read is told apart from what makes no sense, since the permission is asked for in between, as ZooKeeper
 does.  Rule: a member's ensemble address never changes: others may be on their way to the old one; remove it, then add it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -8,8 +8,6 @@ A sample's chain covers all samples before it, so agreeing once means having agr
 
 Rule: values in, a verdict out; what is done about it is the caller's business (node/engine/core.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 WAIT_MS = 5000

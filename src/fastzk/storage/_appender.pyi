@@ -1,7 +1,5 @@
-from collections.abc import Sequence
+from collections.abc import Buffer, Sequence
 from typing import final
-
-from typing_extensions import Buffer
 
 from fastzk.transport._ack_sender import AckSender
 

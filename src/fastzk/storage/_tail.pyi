@@ -1,3 +1,3 @@
-from typing_extensions import Buffer
+from collections.abc import Buffer
 
 def fnv1a(data: Buffer) -> int: ...

@@ -92,7 +92,7 @@ class DataDirectory:
         self._inode = RealDisk().status(path).inode
 
     @classmethod
-    def claim(cls, path: str, node_id: int, voters: Sequence[int] = (), members: bytes = b"") -> "DataDirectory":
+    def claim(cls, path: str, node_id: int, voters: Sequence[int] = (), members: bytes = b"") -> DataDirectory:
         """Locks the directory and sees that it is this node's; on first use makes it so.  Raises IdentityError.
 
         voters: the ids of --peers, none for a node that stands alone; members: what DATA/members is to hold on first use.
@@ -321,7 +321,7 @@ def _upgrade(disk: Disk, path: str, node_id: int, of: str, voters: Sequence[int]
         is_begun = _is_used(disk, path) or VoteFile(disk, path).load() != (0, 0)
         if known := history.load():
             history.save(known)
-    except (VoteDamaged, TextDamaged):
+    except VoteDamaged, TextDamaged:
         is_begun = True  # recovery says what it is
     soundness = Soundness.sound() if is_begun else Soundness.new()
     SoundnessFile(disk, path, node_id, identity.uid).save(soundness)

@@ -310,14 +310,14 @@ class RealDisk:
     def exists(self, path: str) -> bool:
         try:
             os.lstat(path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return False
         return True
 
     def status(self, path: str) -> Status:
         try:
             found = os.stat(path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return Status()
         return Status((found.st_dev, found.st_ino), found.st_size, found.st_blocks * BLOCK_BYTES)
 

@@ -3,8 +3,6 @@ what messages have left in the process's own heap.
 
 Rule: the arena's writer does it, between two writes, some milliseconds at a time: nothing is allocated there meanwhile."""
 
-from __future__ import annotations
-
 import logging
 import os
 from typing import TYPE_CHECKING
@@ -14,7 +12,7 @@ from fastzk._core.memory.arena import Arena
 from fastzk.storage._pages import give_back, trim_heap
 
 if TYPE_CHECKING:
-    from typing_extensions import Buffer
+    from collections.abc import Buffer
 
 PAGE = 4096
 # Of what is above the heap, at a time.

@@ -10,8 +10,6 @@ Rule: pages are joined a few at each look, however many wait: the thread has the
 Rule: it is a matter of speed only.  A kernel that refuses is not asked again.
 Rule: a page of which more than half was given back (empty_pages.py) is not joined: that would take its memory again."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import mmap
@@ -27,7 +25,7 @@ from fastzk.storage._pages import join, make_huge, resident
 from fastzk.storage.shm import HUGE_PAGE
 
 if TYPE_CHECKING:
-    from typing_extensions import Buffer
+    from collections.abc import Buffer
 
 # Only whole pieces are joined.  Trees that are smaller are found without: a processor knows the places of some 2,000 pages.
 PIECE = 16 << 20

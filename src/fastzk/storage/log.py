@@ -92,14 +92,14 @@ class SegmentLog:
         self._membership_indexes = found.memberships
 
     @classmethod
-    def open(cls, disk: Disk, directory: str) -> "SegmentLog":
+    def open(cls, disk: Disk, directory: str) -> SegmentLog:
         """Recovers the log of a directory: checks all of it, cuts a torn tail, proves the rest by a seal.
 
         Raises LogDamaged, with nothing changed, or OSError."""
         return cls.adopt(disk, directory, scan(disk, directory))
 
     @classmethod
-    def adopt(cls, disk: Disk, directory: str, found: Scan) -> "SegmentLog":
+    def adopt(cls, disk: Disk, directory: str, found: Scan) -> SegmentLog:
         """The log that scan() has found: cuts its torn tail, proves the rest by a seal.  Raises OSError."""
         assert found.damage is None, f"{found.damage}"
         if found.cut is not None and found.cut.is_removed:

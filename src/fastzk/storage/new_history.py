@@ -16,8 +16,6 @@ once (state/founding.py); one that is alone makes it unlike any other.
 Rule: everything is made beside what is there (DATA/next), then takes its place, the identity last.  Killed anywhere, it has
 either not begun, or is ended by the next try; until then no node starts there."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -75,12 +75,12 @@ class End:
     last_checksum: int = 0
 
     @classmethod
-    def after(cls, block: BlockInfo) -> "End":
+    def after(cls, block: BlockInfo) -> End:
         end = cls()
         end.advance(block)
         return end
 
-    def copy(self) -> "End":
+    def copy(self) -> End:
         """The same, to go on by itself."""
         end = End.__new__(End)  # its __init__ makes a Python number of each
         end.last_index = self.last_index

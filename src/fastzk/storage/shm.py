@@ -1,13 +1,10 @@
 """Memory that processes of a node share: memfds, and their mappings."""
 
-from __future__ import annotations
-
 import mmap
 import os
 
 from fastzk.storage._pages import address, memory_file
 
-_MAP_NORESERVE = 0x4000  # Linux's; the module mmap names it only since Python 3.13
 HUGE_PAGE = 2 << 20
 TRIES = 50  # more than there are gaps among a process's mappings that hold one of these
 
@@ -31,7 +28,7 @@ def reopen_read_only(fd: int) -> int:
 def map_shared(fd: int, size: int, *, is_writable: bool) -> mmap.mmap:
     """Maps it.  Raises OSError when the address space is limited too far (ulimit -v)."""
     protection = mmap.PROT_READ | mmap.PROT_WRITE if is_writable else mmap.PROT_READ
-    return mmap.mmap(fd, size, mmap.MAP_SHARED | _MAP_NORESERVE, protection)
+    return mmap.mmap(fd, size, mmap.MAP_SHARED | mmap.MAP_NORESERVE, protection)
 
 
 def map_aligned(fd: int, size: int, *, is_writable: bool) -> memoryview:

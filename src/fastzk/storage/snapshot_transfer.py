@@ -30,7 +30,7 @@ class Upload:
         try:
             with reading(self._file.path, 0):
                 header = store.checked_header(self._file, index)[1]
-        except (OSError, SnapshotDamaged):
+        except OSError, SnapshotDamaged:
             self._file.close()
             raise
         self.identity = header_checksum(header)

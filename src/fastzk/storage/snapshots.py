@@ -80,7 +80,7 @@ class SnapshotStore(SnapshotFiles):
         except FileNotFoundError:
             return []
 
-    def begin(self, meta: SnapshotMeta, encoder: SnapshotEncoder) -> "SnapshotJob":
+    def begin(self, meta: SnapshotMeta, encoder: SnapshotEncoder) -> SnapshotJob:
         """Begins to write the snapshot that the encoder gives; nothing happens before the job's first step."""
         return SnapshotJob(self, meta, encoder)
 
@@ -242,7 +242,7 @@ class SnapshotJob:
         """The second half: any thread's."""
         self._encoder.close()
 
-    def _run(self) -> Generator[bool, None, None]:
+    def _run(self) -> Generator[bool]:
         store, disk = self._store, self._store.disk
         header = self.meta.encode()
         writer = ChunkWriter(header_checksum(header))

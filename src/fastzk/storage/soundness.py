@@ -53,20 +53,20 @@ class Soundness:
         return self.state is SoundState.SOUND
 
     @classmethod
-    def new(cls, base_index: int = 0) -> "Soundness":
+    def new(cls, base_index: int = 0) -> Soundness:
         return cls(SoundState.NEW, base_index=base_index)
 
     @classmethod
-    def sound(cls, founding: Mapping[int, int] | None = None) -> "Soundness":
+    def sound(cls, founding: Mapping[int, int] | None = None) -> Soundness:
         """One that holds everything; founding: the uids that its ensemble was begun with, by node id, if known."""
         return cls(SoundState.SOUND, founding=dict(founding or {}))
 
-    def rejoining(self, reason: str, nonce: int) -> "Soundness":
+    def rejoining(self, reason: str, nonce: int) -> Soundness:
         """What it becomes when something is lost."""
         assert nonce, "nonce 0 is none"
         return Soundness(SoundState.REJOINING, " ".join(reason.split())[:REASON_CHARACTERS_MAX], nonce, self.founding)
 
-    def proven(self) -> "Soundness":
+    def proven(self) -> Soundness:
         """What a node that is rejoining becomes once it has applied the entry of its nonce."""
         assert self.state is SoundState.REJOINING, f"a node that is {self.state.value} has nothing to prove"
         return Soundness.sound(self.founding)

@@ -2,8 +2,6 @@
 
 It is synced as it grows: a flood of dirty pages would delay the log's next sync."""
 
-from __future__ import annotations
-
 import os
 from io import BufferedWriter
 from typing import TYPE_CHECKING
@@ -11,7 +9,7 @@ from typing import TYPE_CHECKING
 from fastzk import limits
 
 if TYPE_CHECKING:
-    from typing_extensions import Buffer
+    from collections.abc import Buffer
 
 
 class SteadyFile(BufferedWriter):

@@ -11,8 +11,6 @@ told that it has failed.
 
 Rule: files are opened for reading only.  Rule: the tree takes as much memory here as in its node."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import dataclass

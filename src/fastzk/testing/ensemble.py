@@ -21,12 +21,11 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from fastzk.storage.mounts import mount_of
 
 Address = tuple[str, int]
-T = TypeVar("T")
 
 LOOPBACK = "127.0.0.1"
 SERVE_S_MAX = 30.0  # from start, or from the loss of a leader, to serving; a loaded machine is slow
@@ -38,7 +37,7 @@ PORT_MIN = 11_000  # with the start of the kernel's own range for outgoing conne
 PORT_PARTS = 16
 
 
-def wait_for(condition: Callable[[], T], seconds: float, what: str) -> T:
+def wait_for[T](condition: Callable[[], T], seconds: float, what: str) -> T:
     """Asks until the answer is true, and gives it.  Raises TimeoutError, naming what was awaited."""
     ends = time.monotonic() + seconds
     while True:

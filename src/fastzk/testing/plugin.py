@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture(scope="session")
-def fastzk_node(tmp_path_factory: pytest.TempPathFactory) -> "Iterator[Ensemble]":
+def fastzk_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ensemble]:
     """One real node, for all tests."""
     from fastzk.testing.ensemble import Ensemble
 
@@ -35,7 +35,7 @@ def fastzk_node(tmp_path_factory: pytest.TempPathFactory) -> "Iterator[Ensemble]
 
 
 @pytest.fixture
-def fastzk_client(fastzk_node: "Ensemble") -> "Iterator[Client]":
+def fastzk_client(fastzk_node: Ensemble) -> Iterator[Client]:
     """A started client with an empty tree of its own."""
     from fastzk import Client
 
@@ -47,7 +47,7 @@ def fastzk_client(fastzk_node: "Ensemble") -> "Iterator[Client]":
 
 
 @pytest.fixture
-def fastzk_ensemble(tmp_path_factory: pytest.TempPathFactory) -> "Iterator[Ensemble]":
+def fastzk_ensemble(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ensemble]:
     """Three real nodes, for one test."""
     from fastzk.testing.ensemble import Ensemble
 

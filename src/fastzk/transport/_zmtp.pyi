@@ -1,7 +1,5 @@
-from collections.abc import Sequence
+from collections.abc import Buffer, Sequence
 from typing import Any
-
-from typing_extensions import Buffer
 
 from fastzk.transport._tls import TlsEnd
 from fastzk.transport._waiter import Waiter

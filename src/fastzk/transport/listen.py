@@ -3,8 +3,6 @@
 So a port that is taken is found before anything is started, and a worker that is restarted finds its queue of connections.
 A name is listened on at all its addresses: localhost is ::1 to some clients and 127.0.0.1 to others."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import logging

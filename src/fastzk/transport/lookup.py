@@ -2,8 +2,6 @@
 
 Rule: nothing is kept.  Who connects looks a name up anew, for what it names may have moved, and tries every address of it."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Callable
@@ -42,7 +40,7 @@ class Lookup:
         self._on_ready = on_ready
         try:
             self.places = resolve(*address, socket.AI_NUMERICHOST)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             try:
                 threading.Thread(target=self._run, name="name lookup", daemon=True).start()
             except RuntimeError as error:  # there are too many threads

@@ -3,8 +3,6 @@
 A connection lasts as long as the certificates and lists that it was made with.  When these have changed whoever has called makes
 another one first, and ends this one then, so that nothing is lost; one that is not replaced within RENEW_S is cut off."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:

@@ -2,8 +2,6 @@
 
 Rule: all of it is made before the first fork.  A worker that is started anew takes over its place's rings (_ring.pxd)."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Rule: whoever has called and has not shown that it is of this ensemble is a stranger; its address pays for the time that it takes.
 An address that has used up its share is let in again when that is worked off, so one that knocks all day keeps nobody else out."""
 
-from __future__ import annotations
-
 import logging
 
 # Of the loop's time: for one address, and for all together; and so much may come at once, a hundred handshakes and more.

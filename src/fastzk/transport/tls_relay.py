@@ -10,8 +10,6 @@ Rules:
   * The end of the side of TLS is told to the other one, which may still answer; the end of that one ends both.
   * Descriptors are closed behind the events of a turn, so that none of these can mean another connection."""
 
-from __future__ import annotations
-
 import select
 import socket
 import ssl
@@ -194,7 +192,7 @@ class Pair:
                 else:
                     self._is_heard = False
                     self._clear.shutdown(socket.SHUT_WR)
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+        except ssl.SSLWantReadError, ssl.SSLWantWriteError:
             pass  # a record that is not whole, or none for us
         except OSError as error:
             self._fail(error)
@@ -233,7 +231,7 @@ class Pair:
             try:
                 while self.tls.recv_into(self._relay.piece):
                     pass
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            except ssl.SSLWantReadError, ssl.SSLWantWriteError:
                 pass
             except ssl.SSLError as said:
                 error = said
@@ -258,6 +256,6 @@ def _sent(to: socket.socket, data: memoryview) -> bytes:
     try:
         while data:
             data = data[to.send(data) :]
-    except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+    except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
         pass
     return bytes(data)

@@ -5,8 +5,6 @@
 
 With zeros it is the question: and what are yours?"""
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

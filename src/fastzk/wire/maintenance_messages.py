@@ -12,8 +12,6 @@ First byte: the kind, from CARE_FIRST on; then, little-endian:
 
 Rule: whatever arrives is checked here; what does not make sense raises ValueError or struct.error and changes nothing."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Rule: what has changed in the second one since the first one ended is no difference, but for ACLs, whose changes leave no zxid.
 Rule: /zookeeper is left out, as in ZooKeeper's digest: servers keep things there that are no writes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

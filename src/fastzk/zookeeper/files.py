@@ -6,8 +6,6 @@
 
 Rule: what is named otherwise is left out, and told: ZooKeeper would read copies like log.1.bak, too, and go back with them."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

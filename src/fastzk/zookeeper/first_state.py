@@ -8,8 +8,6 @@ anything since that a client would not know of.  Each comes back with its passwo
 Nodes that begin with the same state and members found the ensemble together.  What they begin with is part of their history's name,
 so nodes with different states are strangers, and do not serve a mixture."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -8,8 +8,6 @@ Rule: the tree is the ensemble's at one of its writes.  Once it is another one, 
 any more: the tree stays as it is, to be looked at.
 Rule: within `with` a thread of its own does all this, and only it touches the tree; all may read what else is public here."""
 
-from __future__ import annotations
-
 import math
 import socket
 import threading

@@ -24,8 +24,6 @@ Rule: it takes nobody's session: no REVALIDATE, no REQUEST, and no session in th
 Rule: records come out in the order of their zxids, each once, none left out; else it is a ProtocolError, and one joins again.
 Rule: bytes in, bytes and events out.  Sockets and time are the business of following.py."""
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 from enum import Enum, IntEnum

@@ -6,8 +6,6 @@
 A crash leaves a record that is not whole, with nothing behind it; ZooKeeper ends reading there, and goes on with the next file.  It
 does so as well where a changed byte only looks like that, and loses all that follows in the file: here that is damage."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import struct

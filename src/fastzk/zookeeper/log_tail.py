@@ -4,8 +4,6 @@ A server tells its client that a write is done once a majority has logged it.  I
 write is in logs alone.  What stands there behind the last acknowledged one is right, too: had the ensemble elected this server, it
 would have gone on with that."""
 
-from __future__ import annotations
-
 from fastzk.zookeeper.files import FileDamaged, Files, find_files
 from fastzk.zookeeper.learner import is_next, zxid_of
 from fastzk.zookeeper.log_reader import records

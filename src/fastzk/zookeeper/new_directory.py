@@ -89,7 +89,7 @@ def _write_files(made: str, writer: SnapshotWriter, zxid: int) -> None:
     RealDisk().sync_dir(made)
 
 
-def _write_snapshot(sealed: "_Sealed", writer: SnapshotWriter, zxid: int) -> None:
+def _write_snapshot(sealed: _Sealed, writer: SnapshotWriter, zxid: int) -> None:
     sealed.write(_HEADER)
     while (piece := writer.next_piece()) is not None:
         sealed.write(piece)

@@ -7,8 +7,6 @@ digest that the last record names (3.6 and later).  So a tree that is given is t
 
 Rule: files are opened for reading only."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass, field

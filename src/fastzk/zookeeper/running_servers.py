@@ -1,7 +1,5 @@
 """Which servers of a ZooKeeper ensemble run: the port on which they elect is open for as long as they do."""
 
-from __future__ import annotations
-
 import re
 import socket
 from concurrent.futures import ThreadPoolExecutor

@@ -8,8 +8,6 @@
 A snapshot is written under its final name, so a crash leaves one that is not whole: then ZooKeeper takes the one before, and so do
 we.  The last seal stands for the whole file; what is right by it and cannot be taken all the same is no damage."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import struct

@@ -90,7 +90,7 @@ def has_thin_volumes() -> bool:
         at.mkdir()
         try:
             ThinVolume(Path(directory, "pool"), at).close()
-        except (subprocess.CalledProcessError, OSError):
+        except subprocess.CalledProcessError, OSError:
             return False
     return True
 

@@ -57,7 +57,7 @@ def shim_path() -> Path:
 
 
 @functools.cache
-def _temporary() -> "tempfile.TemporaryDirectory[str]":
+def _temporary() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="fastzk-lossy-")
 
 

@@ -71,7 +71,7 @@ class Network:
                 self._add(number)
         except (OSError, subprocess.CalledProcessError) as error:
             self.__exit__(None, None, None)
-            raise NoNamespaces(f"no network of namespaces: {getattr(error, 'stderr', b'') or error}") from error
+            raise NoNamespaces(f"no network of namespaces: {getattr(error, 'stderr', b'').decode() or error}") from error
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from support.chaos.site import ChaosNode, copy_directory
 
@@ -23,9 +23,6 @@ class Volume(Protocol):
     def close(self) -> None:
         """Nothing is left of it."""
         ...
-
-
-V = TypeVar("V", bound=Volume)
 
 
 def run(*command: str) -> str:
@@ -50,7 +47,7 @@ def enter_own_mounts() -> None:
     run("mount", "--make-rprivate", "/")
 
 
-def move_onto(node: ChaosNode, mount: Callable[[Path], V]) -> V:
+def move_onto[V: Volume](node: ChaosNode, mount: Callable[[Path], V]) -> V:
     """The node ends, its directory moves onto what is mounted in its place, and it is started there."""
     _end(node)
     node.environment = {}

@@ -59,7 +59,7 @@ class Wire:
         """Sends.  A server that is gone is noticed when its answer is read."""
         try:
             self._socket.sendall(data)
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             return
 
     def record(self) -> bytes | None:

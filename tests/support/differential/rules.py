@@ -72,7 +72,7 @@ def _is_whole(body: bytes, vectors: int) -> bool:
             count, at = jute.INT.decode(body, at)
             for _ in range(count):
                 _, at = jute.BUFFER.decode(body, at)
-    except (jute.RecordError, struct.error):
+    except jute.RecordError, struct.error:
         return False
     return True
 

@@ -157,7 +157,7 @@ def _body_text(step: Request) -> str:
     try:
         request = records.decode_request(step.op, body)
         text = " ".join(f"{name}={_value_text(value)}" for name, value in request._asdict().items())
-    except (jute.RecordError, ValueError, struct.error):
+    except jute.RecordError, ValueError, struct.error:
         text = body.hex() or "(no body)"
     return text if step.relative is None else f"{text} relative to the zxid {zxid_name(step.relative)}"
 

@@ -70,7 +70,7 @@ def align(admins: tuple[Admin, Admin]) -> None:
         for admin in admins:
             admin.call([_set_data(path)])
         counts = [_Counts.of(admin, path) for admin in admins]
-        most = _Counts(*map(max, *counts))
+        most = _Counts(*map(max, *counts, strict=True))
         for admin, count in zip(admins, counts, strict=True):
             _call_many(admin, [_set_data(path)] * (most.version - count.version))
             _call_many(admin, [_set_acl(path)] * (most.aversion - count.aversion))
@@ -84,7 +84,7 @@ class _Counts(NamedTuple):
     aversion: int
 
     @classmethod
-    def of(cls, admin: Admin, path: str) -> "_Counts":
+    def of(cls, admin: Admin, path: str) -> _Counts:
         ((err, body),) = admin.call([(int(OpCode.EXISTS), steps.string(path) + steps.boolean(0))])
         assert err == 0, f"{path} lasts, but: {err}"
         return cls(*_STAT.unpack(body)[4:7])

@@ -178,7 +178,7 @@ class View:
             return (_acl(body[:-_STAT_SIZE]), self._stat(stat))
         try:
             value = records.decode_reply(op, body)
-        except (jute.RecordError, KeyError, ValueError, struct.error):
+        except jute.RecordError, KeyError, ValueError, struct.error:
             return body
         return self._comparable(op, value)
 

@@ -2,8 +2,6 @@
 
 A Case is filled once, by replay.py, and only read afterwards."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from typing import NamedTuple

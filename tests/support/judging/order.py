@@ -7,8 +7,6 @@ C6  The replies of a connection come in the order of the requests, none left out
 C7  A sync is answered at a zxid that nothing has reached of what anybody was told before it was asked: a quorum was asked.
 C8  A read is no older than a session's timeout: so long after anybody has seen the next zxid nobody is answered without it."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 

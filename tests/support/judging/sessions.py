@@ -7,8 +7,6 @@ E4  Nothing is answered without error to a session above the zxid that ended it.
 E5  A session's id is given once; each connection that a session got stands in the log.
 E6  Every node has the same ephemerals (with C14)."""
 
-from __future__ import annotations
-
 import struct
 from bisect import bisect_left
 from collections import Counter, defaultdict

@@ -10,8 +10,6 @@ up the first change behind it that it is for, and waits in a heap by that change
 change at the top; a reply must find nothing at the top that is not newer than itself.  One change is one event, however many
 watches wait for it."""
 
-from __future__ import annotations
-
 import heapq
 from bisect import bisect_right
 from collections import defaultdict

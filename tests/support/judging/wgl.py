@@ -13,8 +13,6 @@ How it works: a configuration is which operations were done, and the state then.
 asked for before the first answer that is still to come.  No configuration is looked at twice.  Where every known operation before
 a moment is answered before any behind it is asked for, the history is cut, which keeps what is noted of a configuration small."""
 
-from __future__ import annotations
-
 import struct
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -217,7 +215,7 @@ def by_znode(history: History) -> dict[bytes, list[Operation]]:
                     found[path].append(read_of(request, sync))
             elif request is request.first:
                 note_write(request, answers.get(request, request), found, left_out, prefixes)
-        except (WriteError, struct.error):
+        except WriteError, struct.error:
             continue
     return {
         path: operations

@@ -3,8 +3,6 @@
 Its requests fail as often as not (the ensemble would be too small, another change is under way, a node is not level in time): the
 model has the same answers, from the log."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from fastzk.node.security.credentials import digest_of

@@ -7,8 +7,6 @@ it expires, breaks off, moves to another node.  A request whose answer was lost 
 Checked here: replies come in the order of the requests, zxids never fall, also from connection to connection (C6); a write comes
 after all that anybody was told of before it was asked, and a sync is answered with that or later (C4, C7); events (C9)."""
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 from dataclasses import dataclass

@@ -2,8 +2,6 @@
 
 The third, the log thread, is tests/support/appender.py.  Rule: the power may go at any operation, and then the node is down."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Each fault is on in about half of the worlds, at a rate of its own; one world in six is calm, so that what only shows when
 nothing interferes (an expiry that comes too early) is seen, too.  Rates are chances per second unless they say otherwise."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

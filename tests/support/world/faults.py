@@ -3,8 +3,6 @@
 Each kind of fault comes at the rate that its world has drawn, and has a generator of its own: one that is turned off moves none of
 the others.  Nothing happens any more once the world is healed."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 from random import Random

@@ -23,8 +23,6 @@ ones hide.
 
 Rule: they come at the rates that their world has drawn, and the nemesis (faults.py) plans them."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 from functools import partial

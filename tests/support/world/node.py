@@ -4,8 +4,6 @@ A turn is engine.py's: wake, what other nodes and the workers said, finish.  The
 it is one write and one sync, and takes the time that the world's disks take.  A crash may come at any operation of the disk.
 Rule: a node knows the time and the world through its ports only; everything it decides is production code."""
 
-from __future__ import annotations
-
 import errno
 from collections import deque
 from collections.abc import Callable, Mapping

@@ -2,8 +2,6 @@
 
 Rule: what must remain is the kind of the violation (its first word), not its every detail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from operator import attrgetter
 

@@ -4,8 +4,6 @@ It tells when a worker repeats itself, too.
 Rule: what the log thread syncs costs the log's time only; what is synced within a turn, the vote for example, delays all that the
 engine would do meanwhile, as in a process."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 

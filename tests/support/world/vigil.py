@@ -5,8 +5,6 @@ commits, whoever else is heard or not.  The time counts from the last moment at 
 A leader that could go on is not replaced.
 Slow disks give as much longer as an election has syncs.  Worlds whose networks lose messages are not judged."""
 
-from __future__ import annotations
-
 from itertools import combinations, permutations
 from typing import TYPE_CHECKING
 

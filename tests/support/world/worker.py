@@ -3,8 +3,6 @@
 What the engine says waits in `inbox` until this worker's turn, which may take only a part of it: so the arena is ahead of what a
 worker has handled, as in life.  Rule: bytes of clients and of the engine keep their order; nothing is lost but with its link."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import TYPE_CHECKING
 

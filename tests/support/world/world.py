@@ -12,8 +12,6 @@ Rule: the number and the code fix the run, byte for byte.  Each concern draws fr
 does not move the others' chances.
 An event is a message taken in by a node, a worker or a client, an operation of a disk, a request, a tick, a fault."""
 
-from __future__ import annotations
-
 import struct
 from bisect import bisect_right
 from collections.abc import Callable

@@ -1,7 +1,6 @@
+from collections.abc import Buffer
 from dataclasses import dataclass
 from typing import NamedTuple
-
-from typing_extensions import Buffer
 
 @dataclass(frozen=True)
 class BlockInfo:

@@ -1,6 +1,5 @@
+from collections.abc import Buffer
 from typing import Literal, Protocol
-
-from typing_extensions import Buffer
 
 from fastzk._core.memory.arena import Arena
 

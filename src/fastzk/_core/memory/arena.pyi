@@ -1,6 +1,5 @@
+from collections.abc import Buffer
 from typing import final
-
-from typing_extensions import Buffer
 
 @final
 class Arena:

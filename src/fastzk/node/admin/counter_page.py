@@ -7,8 +7,6 @@ Rules: a slot has the counters that counters.py lists for its process, in that o
 by everybody; a counter is read and written whole, and nothing orders two counters.  A slot begins at a cache line of its own.
 Counters start at 0 with their worker, so sums may fall when a worker is started anew."""
 
-from __future__ import annotations
-
 import mmap
 from collections.abc import Mapping
 

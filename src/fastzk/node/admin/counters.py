@@ -8,8 +8,6 @@
 
 Rule: the order is that of `mntr`, as tools know it; what is new comes last."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 

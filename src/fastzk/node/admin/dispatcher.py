@@ -8,8 +8,6 @@ so that clients wait for none of this.  Who does not read what it has asked for 
 that says nothing.  An answer that lacks what somebody knows says so.  A slot whose connection has gone may have another one
 meanwhile: what it did not ask is not told to it."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Iterator, Sequence

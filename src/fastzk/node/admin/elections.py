@@ -2,8 +2,6 @@
 
 Rule: an election that begins and ends between two looks is known by its epoch, and took no time."""
 
-from __future__ import annotations
-
 import logging
 
 logger = logging.getLogger("fastzk.engine")

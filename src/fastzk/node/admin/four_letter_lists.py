@@ -4,8 +4,6 @@ Rule: pieces of what processes know in (gathering.py), pieces of text out, so th
 more than a list of ten.  A step gives text, or nothing yet: b"" when it has done something, None when it has to wait.
 Sessions and paths stand in no order, as in ZooKeeper."""
 
-from __future__ import annotations
-
 import json
 import random
 import time

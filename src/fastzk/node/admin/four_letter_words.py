@@ -8,8 +8,6 @@ What lists connections, sessions or watches needs what other processes know: lis
 (gathering.py, four_letter_lists.py).  ZooKeeper's trace mask says what it writes into its log of traces; there is none here, so
 gtmk tells the mask that a ZooKeeper begins with, and stmk leaves it so."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar

@@ -5,8 +5,6 @@
 
 Rule: nobody is waited for who has said nothing for WORD_WAIT_MS_MAX; whoever is given up stands in `missing`."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator, Sequence
 

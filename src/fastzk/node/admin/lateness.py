@@ -1,7 +1,5 @@
 """How far a disk must be by now: as far as an index was LATE_MS ago."""
 
-from __future__ import annotations
-
 from collections import deque
 
 LATE_MS = 5000

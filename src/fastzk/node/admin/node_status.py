@@ -2,8 +2,6 @@
 
 Rule: it only looks, and at what the node's processes share: the arena, the page of counters, the data directory."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import resource
@@ -95,7 +93,7 @@ def _zmq_version() -> str:
     """A node has no other use for the library, which would take megabytes of each worker, and a quarter of its start."""
     try:
         import zmq
-    except (ImportError, OSError):  # there may be no descriptor left to read it with
+    except ImportError, OSError:  # there may be no descriptor left to read it with
         return UNKNOWN
     return zmq.zmq_version()
 

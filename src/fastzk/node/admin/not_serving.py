@@ -2,8 +2,6 @@
 
 Rule: values in, text out."""
 
-from __future__ import annotations
-
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.zk_config_text import MemberLine, add_command, members_of
 

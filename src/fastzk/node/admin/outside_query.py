@@ -5,8 +5,6 @@ It asks as the node's processes do.
 Rule: it leaves nothing behind, and waits for a node that says nothing no longer than SILENT_S.
 Rule: this may be root in a directory of the node's user, who could put a link there: no name in it is followed to change a file."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

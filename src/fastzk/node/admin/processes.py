@@ -1,7 +1,5 @@
 """What the processes of a node take of its machine, as the kernel tells it."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

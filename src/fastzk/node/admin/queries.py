@@ -14,8 +14,6 @@ who asked must stop waiting.  The engine's links are not used for this: there, w
 thousand connections would stand before the commits.
 Names of sockets go through the directory's descriptor, which all processes of a node have inherited: paths may be long."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import logging

@@ -3,8 +3,6 @@
 Rule: older rules alone do not say so.  A new ensemble goes by them until its first leader has settled them, and so does a node
 with a new directory until it has caught up.  Such a node believes it once it has served by them for SETTLE_MS."""
 
-from __future__ import annotations
-
 from fastzk._core.apply.machine import RULES
 from fastzk.storage.data_directory import first_rules, may_hold_stamps
 from fastzk.storage.disk import Disk

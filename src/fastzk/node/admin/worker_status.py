@@ -2,8 +2,6 @@
 
 Rule: it only looks.  It is made of what the process has anyway: what all see (node_status.py), and the Server's own lists."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

@@ -15,8 +15,6 @@ A node has one port for all that nodes say to each other, and none for elections
 this text refuses two ports that are the same.
 Rule: values in, text out."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping

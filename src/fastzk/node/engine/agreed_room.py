@@ -11,8 +11,6 @@ on each write is judged by that, wherever it is applied (_core/memory/capacity.p
 
 Rule: nobody speaks of it, and nothing is proposed, before the rules that know it hold (layout.h)."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from typing import NamedTuple

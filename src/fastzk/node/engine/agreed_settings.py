@@ -10,8 +10,6 @@
 For both the leader asks the others (wire/clock_messages.py) once in ASK_MS, and only while something is to be settled.
 Founders tell each other unasked: they have all been heard before anybody leads, and one of them may never be again."""
 
-from __future__ import annotations
-
 import logging
 from typing import Protocol
 

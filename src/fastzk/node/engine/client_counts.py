@@ -5,8 +5,6 @@
 Rule: the board is written by the engine alone, and is read while it is written: what does not fit its checksum is not there yet.
 Rule: only nodes stand there that are heard of, and serve."""
 
-from __future__ import annotations
-
 import json
 import struct
 import zlib

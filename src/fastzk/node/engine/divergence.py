@@ -3,8 +3,6 @@
 A first difference may be an accident of this machine's memory, and an older snapshot with the log applied again heals it.  The
 same again is none: the node ends, with all that it holds, for people to look at."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 

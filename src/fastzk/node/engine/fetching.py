@@ -5,8 +5,6 @@ anew: has_arrived.
 
 Rule: the file is written, synced and checked beside the turns (disk_tasks.py)."""
 
-from __future__ import annotations
-
 import errno
 import logging
 from collections.abc import Callable

@@ -6,8 +6,6 @@ called: that one may be stopped only to be recovered.
 
 Rule: it only leaves messages out, as a network may.  Who is not heard here, being down or cut off, keeps nobody from founding."""
 
-from __future__ import annotations
-
 import logging
 
 from fastzk import limits

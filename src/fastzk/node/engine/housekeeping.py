@@ -10,8 +10,6 @@ Rules: one round of proposals is under way at most: the next begins when all of 
 Client addresses of nodes that have not said anything yet are taken from the znode, so that a new leader that knows less does
 not write less."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Protocol
 

@@ -7,8 +7,6 @@ not from what it was started with.
 Rule: the block that ends an upgrade is the first to name data directories.  A version that knows no rules would pass over their
 entry, and judge writes otherwise than the members; names it cannot read, so it neither takes that block nor starts on it."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -203,7 +201,7 @@ class LeaderDuties:
             count = 1 + len(entries)
             block = self._proposing.seal([make_entry(OpCode.MEMBERS, members.encode()), *entries], count, BLOCK_MEMBERS)
             self._peer.propose_membership(block, count, members.membership)
-        except (NotLeader, Busy, EpochFull, ChangePending):
+        except NotLeader, Busy, EpochFull, ChangePending:
             return False
         # What was to tell clients of the members before must not come behind what tells them of these.
         self._proposing.drop(OpCode.CONFIG)

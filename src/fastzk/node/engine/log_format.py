@@ -6,8 +6,6 @@ Rule: not before the directory's identity keeps that version out, which would ta
 Rule: free files that a process before this one has left are removed, beside the turns, and not written over: in a directory
 that was copied while its node ran they may hold anything."""
 
-from __future__ import annotations
-
 import errno
 from contextlib import suppress
 from functools import partial

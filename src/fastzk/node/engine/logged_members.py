@@ -6,8 +6,6 @@
 
 Rule: it follows the log entry by entry: what is appended is pushed, what is cut off is popped."""
 
-from __future__ import annotations
-
 from fastzk.config import NodeConfig
 from fastzk.raft.messages import Range
 from fastzk.state.members import NOWHERE as NOWHERE

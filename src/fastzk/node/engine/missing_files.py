@@ -13,8 +13,6 @@ Rule: none of it needs another node, which may have lost the same.
 Rule: no snapshot is asked for while the last segment is gone.  A start would take it for the end of all that was promised, where a
 gap before a new segment shows the loss."""
 
-from __future__ import annotations
-
 import logging
 from functools import partial
 from itertools import pairwise

@@ -6,8 +6,6 @@ own number there, too: so until it is level, --peers also counts for each node t
 Rule: a former member is kept for FORMER_MS, since it must hear that it is none any more; so is a node that we have heard of and
 that is no member as far as we know: we may be the ones who know too little."""
 
-from __future__ import annotations
-
 from fastzk.addresses import Address, AddressError
 from fastzk.config import NodeConfig
 from fastzk.node.engine.logged_members import NOWHERE, LoggedMembers

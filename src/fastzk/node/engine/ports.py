@@ -9,8 +9,6 @@
 
 Rule: time and randomness come in too, so that a run is fixed by what comes in (node/engine/core.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random

@@ -6,8 +6,6 @@ ones.  So it is told in its own form, too.
 Rule: which version a node is of the link says, with each message.  What was meant for its former self may reach one that has been
 upgraded since, and says nothing of the sender."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from fastzk.config import NodeConfig

@@ -5,8 +5,6 @@ The turn that sends a piece then finds it in the kernel's memory, and is short.
 Rule: it is a matter of time only.  What the thread reads is thrown away; what fails there fails again in the turn, and is told.
 Rule: a piece is larger by twice what was logged since the one before: a follower gains on the writers, however long turns are."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from functools import partial

@@ -18,8 +18,6 @@ Rules:
   * The next step is proposed when the step before is committed.
   * No clock of its own; called again whenever something may have moved."""
 
-from __future__ import annotations
-
 import logging
 import re
 import struct

@@ -9,8 +9,6 @@ older copy, and what it promised since is forgotten.  And it ends when the log g
 
 Rule: it is written down before it is acted on.  Why an entry proves a node level: docs/internals/consensus.md."""
 
-from __future__ import annotations
-
 import logging
 import os
 import struct

@@ -1,7 +1,5 @@
 """What the supervisor hands to the engine."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -9,8 +9,6 @@ Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py
 That thread syncs nothing, but a slow disk takes long all the same: so several pieces are read at a time, and wait for it no more.
 Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable, Collection, Sequence

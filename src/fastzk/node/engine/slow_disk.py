@@ -7,8 +7,6 @@ so many that every commit and every election must wait for one of them.
 Rule: it takes SLOW_BLOCKS in a row: one sync that takes long says nothing about a disk.  But a disk may be full, and its sync never
 end: one that takes STUCK_MS says enough."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

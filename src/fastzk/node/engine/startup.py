@@ -1,8 +1,6 @@
 """What an engine begins with: what its disk holds, repaired as far as that may be done, the state machine as of a snapshot, and
 its part in the agreement."""
 
-from __future__ import annotations
-
 from fastzk import limits
 from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena

@@ -4,8 +4,6 @@ Rule: a follower keeps what it has told for as long as it may serve unheard, and
 client is in few reports, and a link that keeps breaking may lose them all.
 Rule: what is told again is no younger for that, here: a dead client's session is in no report after that time."""
 
-from __future__ import annotations
-
 from array import array
 from collections import deque
 

@@ -3,8 +3,6 @@ behind itself (fetching.py), compares its tree with the others' (divergence.py),
 
 Rule: it goes by ticks, and by messages that no write waits for."""
 
-from __future__ import annotations
-
 from fastzk._core.apply.machine import Machine
 from fastzk.config import NodeConfig
 from fastzk.node.engine.agreed_room import AgreedRoom

@@ -5,8 +5,6 @@
 As long as / has the ACL that it begins with, that is everybody who reaches the port; but a backup has what other ACLs hide, and is
 for those alone whom the ACL names, and for the super user."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

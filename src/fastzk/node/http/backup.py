@@ -6,8 +6,6 @@ That process says "ZXID SIZE" in a line, and then the backup; what keeps it from
 Rules: there is one at a time, since each takes as much memory as the node's tree.  It steps back as the admin port does, and where
 memory is short it ends, and not the node.  However its client leaves, it ends with him."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io
@@ -58,7 +56,7 @@ class Backups:
         headers = [("last_zxid", zxid), ("snapshot_size", size), ("Content-Length", size)]
         return Answer(HTTPStatus.OK, pieces, "application/octet-stream", headers, BACKUP_S)
 
-    async def _pieces(self, served_zxid: int) -> AsyncGenerator[bytes, None]:
+    async def _pieces(self, served_zxid: int) -> AsyncGenerator[bytes]:
         """The line with zxid and size, and then the backup."""
         command = [sys.executable, "-P", "-m", __name__, self._data_dir, str(served_zxid)]
         try:

@@ -2,8 +2,6 @@
 
 Rule: names and types are ZooKeeper's, since programs read them.  What is not counted here is 0 or -1 there."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import closing, suppress

@@ -4,8 +4,6 @@ Rule: pieces of what processes know in, pieces of text out, as in four_letter_li
 something, None when it has to wait.  Each member ends with a comma, since others follow.  Only watches are gathered before
 they are told: their lists are by session or by path, and what is known stands in no order."""
 
-from __future__ import annotations
-
 import json
 import struct
 from collections.abc import Callable, Iterator, Mapping, Sequence

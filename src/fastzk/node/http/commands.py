@@ -8,8 +8,6 @@ Rules: the last two members are always there.  As in ZooKeeper a command that no
 it does not serve, has the status 200, and says why in `error`; but whoever asks for a backup has no such text in its file.  What
 changes something, or names sessions and paths, is for who has all permissions on / (authority.py)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncGenerator, Callable, Mapping
 from http import HTTPStatus
@@ -96,7 +94,7 @@ class Commands:
         except BackupError as error:
             return _told(primary, {}, str(error), error.status)
 
-    async def _list(self, primary: str, listed: Lister, facts: NodeFacts) -> AsyncGenerator[bytes, None]:
+    async def _list(self, primary: str, listed: Lister, facts: NodeFacts) -> AsyncGenerator[bytes]:
         yield b"{\n"
         error = None
         async with self._view.asking() as gathered:

@@ -6,8 +6,6 @@
 
 Rule: who starts, reads a long log or has lost its ensemble is live: whoever is started anew then only begins once more."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 
 from fastzk.node.admin.four_letter_words import NodeFacts

@@ -6,8 +6,6 @@
 Rules: a name of ZooKeeper's means what it means there; one that has no equal is left out, and stands in docs/monitoring.md with the
 reason.  What only a leader knows is told while the node leads.  Labels may hold any text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

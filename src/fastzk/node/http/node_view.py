@@ -7,8 +7,6 @@
 Rules: it waits for nobody longer than a word does.  HTTP_LISTS_MAX lists are made at a time, each after a pause, so that what
 workers do for them is a small part of their time, however often somebody asks."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -114,7 +112,7 @@ class NodeView:
             with self._gathering() as gathered:
                 yield gathered
 
-    async def steps(self, texts: Texts, gathered: Gathering) -> AsyncGenerator[bytes, None]:
+    async def steps(self, texts: Texts, gathered: Gathering) -> AsyncGenerator[bytes]:
         """Has a text made, and gives its pieces."""
         for text in texts:
             if text:

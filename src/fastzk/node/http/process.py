@@ -5,8 +5,6 @@
 
 Rule: it steps back for the others (the supervisor makes it nice), changes nothing of theirs, and whatever ends it, they go on."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket

@@ -7,8 +7,6 @@ Where there are HTTP_CONNECTIONS_MAX the one goes that has been silent longest, 
 connections.  Of an answer no more than a piece is in memory that its client has not taken; who does not take it within SEND_S, or
 all of the answer within ANSWER_S, is cut off.  So memory has a limit, whatever clients do."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
@@ -60,7 +58,7 @@ class Answer:
     """What it is told."""
 
     status: int
-    content: bytes | AsyncGenerator[bytes, None]  # closed however the answer ends
+    content: bytes | AsyncGenerator[bytes]  # closed however the answer ends
     kind: str = "text/plain; charset=utf-8"
     headers: Sequence[tuple[str, str]] = field(default=())
     seconds: float | None = None  # for the client to take all of it; None: ANSWER_S
@@ -244,5 +242,5 @@ class _Connection:
                         pass
 
 
-async def _whole(content: bytes) -> AsyncGenerator[bytes, None]:
+async def _whole(content: bytes) -> AsyncGenerator[bytes]:
     yield content

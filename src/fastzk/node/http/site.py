@@ -7,8 +7,6 @@
 
 Rule: whatever is asked for in vain, the answer says what is there."""
 
-from __future__ import annotations
-
 import html
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """How a child process begins: it has its own signals, dies with its parent, runs on its cores, and is found in a process list."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import resource

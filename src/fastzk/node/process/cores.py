@@ -11,8 +11,6 @@ It does so once the node serves: until then it reads its files and catches up, f
 
 Rule: what may be used is asked anew at each look, since the set of a container changes while it runs."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

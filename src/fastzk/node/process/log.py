@@ -6,8 +6,6 @@
 Rule: with json each line is an object, that of an error too which ends the node.
 Rule: nobody waits for a reader that has stopped, nor ends for one that has gone: lines are dropped, and counted."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

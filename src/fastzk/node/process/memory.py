@@ -7,8 +7,6 @@
 
 What a node's processes take when they are idle comes first."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

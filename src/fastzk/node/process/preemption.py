@@ -7,8 +7,6 @@ It does so only while each of its cores idles now and then: behind a program tha
 Rule: a process with a core of its own is left as it is, and so is a thread to which the operator has given a policy.
 Rule: it is a matter of speed only.  Where the kernel refuses, or does not tell of its cores, the process preempts as ever."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

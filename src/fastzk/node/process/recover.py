@@ -2,8 +2,6 @@
 
 Rule: it says what may be lost before it changes anything, and wants a yes.  Rule: what it changes is kept."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -2,8 +2,6 @@
 
 DATA/settings    a line of JSON for each option: name, value, origin"""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

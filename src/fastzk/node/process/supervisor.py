@@ -7,8 +7,6 @@
 Rules: it decides nothing about data, has no threads (it forks), and opens every shared thing before the first fork: the data
 directory's lock, listening sockets, the arena.  Children ask the kernel to die with it, so `kill -9` of it kills the node."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import logging

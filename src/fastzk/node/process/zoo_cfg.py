@@ -3,8 +3,6 @@
 The grammar is that of java.util.Properties, which ZooKeeper reads its file with: `key=value`, `key: value` or `key value`; lines
 go on behind a backslash; the last one of a key counts.  Files are asked for through `read`; only load() opens them."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

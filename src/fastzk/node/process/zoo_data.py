@@ -20,7 +20,7 @@ def left_by_fastzk(found: ZooCfg) -> list[Remark]:
     own = Path(found.data_dir)
     try:
         is_left = not os.path.isfile(own / IDENTITY_NAME) and S_ISREG(os.stat(own.parent / IDENTITY_NAME).st_mode)
-    except (FileNotFoundError, NotADirectoryError, PermissionError, ValueError):  # none, or who opens the directory says why
+    except FileNotFoundError, NotADirectoryError, PermissionError, ValueError:  # none, or who opens the directory says why
         return []
     except OSError as error:
         return [Remark(Fate.REFUSED, f"{error.filename}: cannot be looked up ({error.strerror}), so data may be there")]
@@ -70,7 +70,7 @@ def unused_log_disk(found: ZooCfg) -> list[Remark]:
     own = Path(found.data_dir)
     try:
         theirs, data, log = (mount_of(each) for each in (found.log_dir, own, own / "log"))
-    except (OSError, ValueError):  # /proc is hidden, or who opens the directory says why
+    except OSError, ValueError:  # /proc is hidden, or who opens the directory says why
         return []
     if log.device != data.device or theirs.device == data.device:
         return []

@@ -3,8 +3,6 @@
 What begins with zookeeper. could as well stand in zoo.cfg, whose lines win over it; the few others keep their -D as a part of
 their name.  What is Java's own (its heap, its collector, JMX) is passed over."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """What becomes of each key of ZooKeeper's zoo.cfg: the one table, which docs/zoo-cfg.md shows."""
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Mapping
 from dataclasses import dataclass

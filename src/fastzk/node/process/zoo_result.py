@@ -1,7 +1,5 @@
 """What a zoo.cfg comes to.  Who starts without one loads this alone, and not what reads the file (zoo_cfg.py)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple

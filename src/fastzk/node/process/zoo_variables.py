@@ -2,8 +2,6 @@
 
 They count as they do there: only where no zoo.cfg is."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

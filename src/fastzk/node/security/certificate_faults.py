@@ -3,8 +3,6 @@
 Rules: nothing here keeps a node from starting, since it may serve others than TLS clients, and its ensemble needs its vote.  What
 depends on the time has the number of days in its text, so who logs each new text does so once a day."""
 
-from __future__ import annotations
-
 import ipaddress
 import logging
 import socket

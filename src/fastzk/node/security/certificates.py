@@ -10,8 +10,6 @@ X500Principal.getName(): RFC 2253 with what Java does beyond it: the last part f
 with the value's DER in hex, and the characters of ESCAPED escaped wherever they stand.
 Rule: OpenSSL has read the certificate before it comes here; still, bytes of no form raise ValueError."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 from collections.abc import Iterator

@@ -9,8 +9,6 @@ Rules: sans-IO.  It tells what to answer and which identities the connection has
 digests never go into a log or an error.  A digest is no password check: whoever says a password is who has that digest, and
 ACLs tell what that is worth.  Only the operator's own digest is compared, in constant time, and makes `super`."""
 
-from __future__ import annotations
-
 import base64
 import logging
 from collections.abc import Callable, Collection, Mapping

@@ -3,8 +3,6 @@
 hashlib and hmac load OpenSSL, megabytes for a few bytes per login.  Nor can they be loaded at the first one: a worker may have no
 descriptor left by then.  These are the modules that the two themselves use where there is no OpenSSL."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

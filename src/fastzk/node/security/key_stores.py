@@ -2,8 +2,6 @@
 
 Rule: nobody else waits for the library that reads it, nor needs it."""
 
-from __future__ import annotations
-
 import re
 
 from fastzk.config import ConfigError

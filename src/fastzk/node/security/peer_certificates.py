@@ -8,8 +8,6 @@ history besides (transport/peer_links.py).  So one that was away hears from thos
 
 Rule: a thread reads the files, since the engine waits for no disk."""
 
-from __future__ import annotations
-
 import ipaddress
 import logging
 import re

@@ -1,7 +1,5 @@
 """What the log hears of clients that are not let in inside TLS, or stay no longer: never more than one line a second for long."""
 
-from __future__ import annotations
-
 import logging
 
 LINES_MAX = 10  # at once

@@ -8,8 +8,6 @@ and an authority often has the same as its first certificate.
 Rule: a list that is older than it should be still counts, and whoever is not in it is let in: a forgotten file must not take nodes
 from their ensemble.  The log tells of it."""
 
-from __future__ import annotations
-
 import io
 import logging
 import re
@@ -44,12 +42,12 @@ NOTED_MAX = 1 << 16
 
 
 @lru_cache(256)  # many certificates have the same
-def _numbers(authorities: tuple[str, ...]) -> tuple[tuple[bytes, int], ...]:
-    return tuple(issuer_and_serial(from_pem(each)) for each in authorities)
+def _numbers(authorities: tuple[bytes, ...]) -> tuple[tuple[bytes, int], ...]:
+    return tuple(map(issuer_and_serial, authorities))
 
 
-def _note(certificate: bytes, chain: list[str]) -> None:
-    """chain: as it was verified, in PEM; empty in a session that is resumed.  Raises ValueError."""
+def _note(certificate: bytes, chain: list[bytes]) -> None:
+    """chain: as it was verified, in DER; empty in a session that is resumed.  Raises ValueError."""
     key = sha256(certificate).digest()
     issuer_and_serial(certificate)  # so that has() meets none that it cannot read
     _above[key] = _numbers(tuple(chain[1:])) if chain else _above.get(key, ())
@@ -73,8 +71,7 @@ def noting_class(base: type[Any] = ssl.SSLObject) -> type[Any]:
             if self.session_reused and sha256(certificate).digest() not in _above:
                 raise ssl.SSLError(1, "its session is too old to be resumed")
             try:
-                # SSLObject has this call from Python 3.13 on; what it wraps, from 3.10.
-                _note(certificate, [each.public_bytes() for each in self._sslobj.get_verified_chain() or ()])
+                _note(certificate, self.get_verified_chain())
             except ValueError as error:
                 raise ssl.SSLError(1, f"the certificate makes no sense: {error}") from error
 

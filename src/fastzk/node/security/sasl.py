@@ -11,8 +11,6 @@ there costs as much time as a wrong password.  Protocol and realm are ZooKeeper'
 The mechanism is old: MD5 keeps nobody out who listens, so it belongs behind TLS.  It is here because clients exist that know
 nothing else."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from fastzk.node.security.hashes import compare_digest, hasher

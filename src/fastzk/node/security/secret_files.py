@@ -6,8 +6,6 @@ that others cannot read, or (the digest) in the environment.  No error and no lo
 Kubernetes, systemd and Docker mount secrets as files of root, or without a right to write, and with modes of their own (0440,
 0444), which who runs the node cannot change.  So only a file that this process itself could close is refused for being readable."""
 
-from __future__ import annotations
-
 import io
 import logging
 import os

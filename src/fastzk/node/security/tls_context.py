@@ -6,8 +6,6 @@ or lack their signers; but what is added to the list of refused certificates cou
 tells at the start, when it comes about, and once a day (certificate_faults.py).  A key's password stands in a file, since there is
 nobody to ask."""
 
-from __future__ import annotations
-
 import codecs
 import logging
 import os

@@ -5,8 +5,6 @@ The name in a client's certificate is an identity of scheme x509, written as Zoo
 Rule: each worker has its own; certificates that change on disk are read anew within a second, for new connections, and what cannot
 be read leaves the old in use."""
 
-from __future__ import annotations
-
 import logging
 import ssl
 from dataclasses import replace

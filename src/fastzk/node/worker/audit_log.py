@@ -10,8 +10,6 @@ Rules: fields are joined by tabs, and empty ones left out.  Nobody can write a l
 The file is opened for each batch of lines, so that it can be moved away at any time.  Each worker writes its own batches, so a
 line has the time at which the worker heard of it: the order of all is that of their times."""
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 import logging

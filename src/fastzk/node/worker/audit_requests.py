@@ -2,8 +2,6 @@
 
 Null is the empty text, which kazoo sends so; what is no UTF-8 is replaced; bytes behind the last field do not count."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

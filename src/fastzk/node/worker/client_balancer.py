@@ -1,8 +1,6 @@
 """A worker's part in spreading clients over the nodes: it looks at the board, and asks native clients to move when there are too
 many here.  What becomes of newcomers node/worker/placement.pyx decides; docs/internals/placement.md tells why."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import time

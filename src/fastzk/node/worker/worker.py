@@ -7,8 +7,6 @@ or until the engine can no longer be followed, which ends the process; the super
 Rules: what this process knows comes from its engine and the arena, which it maps read-only (Z7).  A worker whose stream of
 commits has a hole must end: its clients may have missed an event."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import os

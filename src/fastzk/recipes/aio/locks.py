@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from inspect import isawaitable
 from types import TracebackType
-from typing import Any, ClassVar, ParamSpec
+from typing import Any, ClassVar
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
@@ -15,8 +15,6 @@ from fastzk.recipes.away import listener_for_silence
 from fastzk.recipes.election import GRACE_S, silence
 from fastzk.recipes.holding import LockLostError, LossListener, LossListeners
 from fastzk.recipes.znodes import Identifier
-
-_P = ParamSpec("_P")
 
 
 class Lock(Recipe[recipes.Lock]):
@@ -139,7 +137,7 @@ class Election(Lock):
         """The client as the leader: its writes are done only while this candidate leads.  As Lock.as_holder()."""
         return self.as_holder(client)
 
-    async def run(self, func: Callable[_P, Awaitable[object]], /, *args: _P.args, **kwargs: _P.kwargs) -> None:
+    async def run[**P](self, func: Callable[P, Awaitable[object]], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Waits until elected, and leads until the coroutine ends.  Raises what it raises.
 
         Raises LockLostError when the lead is lost, or may be since no server was reached for as long as a session lives, and the

@@ -11,16 +11,12 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from functools import wraps
-from typing import Any, Concatenate, Generic, NamedTuple, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, NamedTuple, cast
 
 from fastzk.client.aio import AsyncClient
 from fastzk.client.aio_calls import AsyncCalls
 from fastzk.recipes.away import when_back
 from fastzk.recipes.waiting import ANSWER_S, News, Steps
-
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
-_T = TypeVar("_T")
 
 
 class _Done(NamedTuple):
@@ -29,21 +25,21 @@ class _Done(NamedTuple):
     value: Any
 
 
-class Recipe(Generic[_R]):
+class Recipe[R]:
     """One that has a blocking recipe do its work."""
 
-    def __init__(self, client: AsyncClient, make: Callable[[], _R]) -> None:
+    def __init__(self, client: AsyncClient, make: Callable[[], R]) -> None:
         """make: gives a blocking recipe of client.blocking.  Raises TypeError for another client."""
         check_client(client)
         self.client = client
         self._make = make
         self._recipe = make()
 
-    async def _call(self, function: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    async def _call[**P, T](self, function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Has a thread call a function.  Cancelled, it is done all the same."""
         return await go(self.client, single(function, *args, **kwargs), keep)
 
-    async def _claim(self, take: Callable[[_R], Steps[_T]], give_back: Callable[[_R], object]) -> _T:
+    async def _claim[T](self, take: Callable[[R], Steps[T]], give_back: Callable[[R], object]) -> T:
         """Has the blocking recipe take something, in steps.  Cancelled, it is given back."""
         recipe = self._recipe
         try:
@@ -59,19 +55,19 @@ def check_client(client: object) -> None:
         raise TypeError(f"a recipe for asyncio needs an AsyncClient, not {client!r}: those for a Client are in fastzk.recipes")
 
 
-def awaited(
-    method: Callable[Concatenate[_R, _P], _T],
-) -> Callable[Concatenate[Recipe[_R], _P], Coroutine[Any, Any, _T]]:
+def awaited[T, R, **P](
+    method: Callable[Concatenate[R, P], T],
+) -> Callable[Concatenate[Recipe[R], P], Coroutine[Any, Any, T]]:
     """A method of a blocking recipe as one of a Recipe."""
 
     @wraps(method)
-    async def call(self: Recipe[_R], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    async def call(self: Recipe[R], /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await self._call(method, self._recipe, *args, **kwargs)
 
     return call
 
 
-async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | None], object]) -> _T:
+async def go[T](client: AsyncClient, steps: Steps[T], take_back: Callable[[T | None], object]) -> T:
     """Takes all steps, and gives what the recipe does.
 
     take_back: called in a thread after a cancellation, with what the recipe gave all the same, or None."""
@@ -82,9 +78,9 @@ async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | No
             await client.until(step.add_done_callback)
             outcome = step.result()
             if isinstance(outcome, _Done):
-                return cast(_T, outcome.value)
+                return cast(T, outcome.value)
             has_come = await _hear(client, *outcome)
-        except (asyncio.CancelledError, GeneratorExit):
+        except asyncio.CancelledError, GeneratorExit:
             if take_back is not keep:
                 step.cancel()  # one that has not begun would only be taken back, while others wait behind it
             given_up = client.threads.submit(_give_up, steps, step, take_back)
@@ -93,11 +89,11 @@ async def go(client: AsyncClient, steps: Steps[_T], take_back: Callable[[_T | No
             raise
 
 
-def after_taking_back(client: AsyncClient, steps: Steps[_T]) -> Steps[_T]:
+def after_taking_back[T](client: AsyncClient, steps: Steps[T]) -> Steps[T]:
     """The same steps, once nothing is left of the calls that have been cancelled until now."""
     earlier = list(client.taking_back)
 
-    def later() -> Steps[_T]:
+    def later() -> Steps[T]:
         for each in earlier:
             each.exception()  # waits for it; it has begun before this did
         return (yield from steps)
@@ -120,7 +116,7 @@ async def until_back(client: AsyncClient) -> None:
     await client.until(lambda wake: when_back(client.blocking, lambda: wake(None)))
 
 
-def single(function: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs) -> Steps[_T]:
+def single[**P, T](function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> Steps[T]:
     """A call as the only step."""
     yield from ()
     return function(*args, **kwargs)
@@ -143,7 +139,7 @@ def _take_step(steps: Steps[Any], has_come: bool | None) -> tuple[News, float | 
         return _Done(done.value)
 
 
-def _give_up(steps: Steps[_T], step: "Future[Any]", take_back: Callable[[_T | None], object]) -> None:
+def _give_up[T](steps: Steps[T], step: Future[Any], take_back: Callable[[T | None], object]) -> None:
     """What this raises nobody hears: then the end of the session takes back the rest."""
     # Waits for it; it has begun before this did.
     is_done = not step.cancelled() and step.exception() is None and isinstance(step.result(), _Done)

@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from types import TracebackType
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
@@ -33,11 +33,8 @@ from fastzk.recipes.away import THROTTLED_S
 from fastzk.recipes.tree_cache import NodeData, TreeEvent
 from fastzk.recipes.waiting import News
 
-_F = TypeVar("_F", bound=Callable[..., object])
-_T = TypeVar("_T")
 
-
-class _Watch(ABC, Generic[_T]):
+class _Watch[T](ABC):
     """The states of one znode."""
 
     def __init__(self, client: AsyncClient, path: str, func: Callable[..., object] | None = None) -> None:
@@ -49,7 +46,7 @@ class _Watch(ABC, Generic[_T]):
         if func is not None:
             self(func)
 
-    def __call__(self, func: _F) -> _F:
+    def __call__[F: Callable[..., object]](self, func: F) -> F:
         """Has a function, async or not, called with each state, one call after the other, until it gives False or stop() is called.
         The loop's exception handler logs what it raises."""
         if self._task is not None:
@@ -74,7 +71,7 @@ class _Watch(ABC, Generic[_T]):
         except FastzkError as error:
             report(func, error)  # nobody awaits this task
 
-    async def __aiter__(self) -> AsyncGenerator[_T, None]:
+    async def __aiter__(self) -> AsyncGenerator[T]:
         news = News()
         mark: int | None = -1
         try:
@@ -82,9 +79,9 @@ class _Watch(ABC, Generic[_T]):
                 news.clear()
                 try:
                     newest, state = await self._look(news)
-                except (ConnectionClosedError, AnswerLostError):
+                except ConnectionClosedError, AnswerLostError:
                     raise
-                except (ConnectionLoss, SessionExpiredError):
+                except ConnectionLoss, SessionExpiredError:
                     await until_back(self.client)
                     continue
                 except ThrottledOpError:
@@ -98,7 +95,7 @@ class _Watch(ABC, Generic[_T]):
             self.client.blocking.remove_watch_async(self.path, news.on_event)
 
     @abstractmethod
-    async def _look(self, news: News) -> tuple[int | None, _T]:
+    async def _look(self, news: News) -> tuple[int | None, T]:
         """The state now, and a number that is another one after each change (None: there is no znode).
 
         Of what happens from now on there will be news: the watch leaves before the read does."""
@@ -184,7 +181,7 @@ class TreeCache(Recipe[recipes.TreeCache]):
         """The names of a znode's children, or None when it is not there.  Raises as get_data() does."""
         return self._recipe.get_children(path)
 
-    async def changes(self) -> AsyncGenerator[None, None]:
+    async def changes(self) -> AsyncGenerator[None]:
         """A step at once, and one whenever the copy has changed since.  Raises the reason when it has ended."""
         has_changed = asyncio.Event()
         self.listen(lambda _: has_changed.set())

@@ -1,7 +1,6 @@
 """Counter and Configuration for asyncio.  A change that is cancelled may be done all the same."""
 
 from collections.abc import AsyncIterator
-from typing import Generic
 
 from fastzk import recipes
 from fastzk.client.aio import AsyncClient
@@ -11,7 +10,7 @@ from fastzk.recipes.configuration import Told
 from fastzk.recipes.counter import Number
 
 
-class Counter(Generic[Number]):
+class Counter[Number: (int, float)]:
     """A shared int, or float if the default is one."""
 
     def __init__(self, client: AsyncClient, path: str, default: Number = 0, support_curator: bool = False) -> None:
