@@ -12,6 +12,8 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
+lazy from fastzk.paths import normalise
+
 # What may stand before an address, and says nothing new, where each protocol is spoken.
 NATIVE_SCHEMES = ("tcp",)
 ZOOKEEPER_SCHEMES = ("zk", "tcp")
@@ -105,8 +107,6 @@ def parse_hosts(hosts: Any, default_port: int, schemes: Collection[str] = NATIVE
         raise AddressError(f"no host in {text!r}; right is, for example, 127.0.0.1:{default_port}")
     if not chroot:
         return tuple(found), ""
-    from fastzk.paths import normalise  # whose patterns a node does not wait for
-
     return tuple(found), normalise(chroot)
 
 

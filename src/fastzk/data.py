@@ -4,6 +4,7 @@ Rule: all are immutable, compare by value, and unpack like kazoo's of the same n
 
 from binascii import b2a_base64
 from typing import NamedTuple
+lazy from hashlib import sha1  # it brings OpenSSL, megabytes that a node can do without
 
 from fastzk.defs import EventType, KeeperState, Perms
 
@@ -110,8 +111,6 @@ READ_ACL_UNSAFE: tuple[ACL, ...] = (ACL(int(Perms.READ), ANYONE_ID_UNSAFE),)
 
 def make_digest_acl_credential(username: str, password: str) -> str:
     """The id of scheme `digest` for a user: name, colon, hash."""
-    from hashlib import sha1  # it brings OpenSSL, megabytes that a node can do without
-
     digest = sha1(f"{username}:{password}".encode()).digest()
     return f"{username}:{b2a_base64(digest, newline=False).decode('ascii')}"
 

@@ -8,16 +8,14 @@ import struct
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import zmq
 
 from fastzk.addresses import Address as Host
 from fastzk.client.server_connection import Link
 from fastzk.transport.spoken import advice
-
-if TYPE_CHECKING:
-    from fastzk.client.tunnels import Tunnels
+lazy from fastzk.client.tunnels import Tunnels
 
 Address = tuple[str, int]
 

@@ -18,7 +18,6 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import zmq
 
@@ -40,10 +39,9 @@ from fastzk.bench.connections import (
 )
 from fastzk.bench.workload import Result, Workload, error_name, percentiles
 from fastzk.text_files import password_of
-
-if TYPE_CHECKING:
-    from fastzk.bench._load import Counts
-    from fastzk.client.tunnels import Tunnels
+lazy from fastzk.bench._load import Counts
+lazy from fastzk.client.tls import Tls
+lazy from fastzk.client.tunnels import Tunnels
 
 __all__ = [
     "CONNECT_S_MAX",
@@ -139,9 +137,6 @@ def tunnels_for(workload: Workload) -> Iterator[Tunnels | None]:
     if not workload.is_tls:
         yield None
         return
-    from fastzk.client.tls import Tls  # with ssl
-    from fastzk.client.tunnels import Tunnels
-
     path = workload.tls_key_password_file
     password = password_of(Path(path).read_bytes(), path) if path else None
     ca, cert, key, crl = (each or None for each in (workload.tls_ca, workload.tls_cert, workload.tls_key, workload.tls_crl))

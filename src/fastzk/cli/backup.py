@@ -15,16 +15,21 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from io import BufferedWriter, FileIO
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from fastzk.cli.connection import Connection, check_input, check_output, pass_connection
 from fastzk.cli.files import replacing
 from fastzk.cli.new_directory import making_directory
-
-if TYPE_CHECKING:
-    from fastzk.storage.stored_state import StoredState
+lazy from fastzk.node.admin.outside_query import read_newest
+lazy from fastzk.node.engine.logged_members import first_members
+lazy from fastzk.node.main import parse_arguments
+lazy from fastzk.storage.directory_lock import is_in_use
+lazy from fastzk.storage.disk import RealFile
+lazy from fastzk.storage.new_history import ANOTHER_WAS_FINISHED, restore_into
+lazy from fastzk.storage.snapshot_file import SnapshotDamaged, read_chunks, read_header
+lazy from fastzk.storage.steady_file import SteadyFile
+lazy from fastzk.storage.stored_state import StoredState, read_backup, read_state, write_state
 
 COPY_BYTES = 1 << 20
 CUT_OFF = "fastzk: the node does not hear or store what is committed, so the newest writes may be missing; ask another node"
@@ -46,11 +51,6 @@ def backup(connection: Connection, data_dir: str, file: Path) -> int:
     One that is there is replaced once all is written; but a newer backup stays, if the node is down or cut off: that gives 1.
 
     Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: FILE has what it had last."""
-    from fastzk.node.admin.outside_query import read_newest
-    from fastzk.storage.directory_lock import is_in_use
-    from fastzk.storage.steady_file import SteadyFile
-    from fastzk.storage.stored_state import write_state
-
     # Meanwhile the tree is in memory twice.  Where that is too much, this is to end, and not the node.
     with suppress(OSError):
         Path("/proc/self/oom_score_adj").write_text("1000")
@@ -83,9 +83,6 @@ def _spare_newer(file: Path, state: StoredState) -> None:
     """Raises click.ClickException if the file is a whole backup of the same ensemble, with writes that this state lacks.
 
     Raises OSError for one that cannot be read: it may be that."""
-    from fastzk.storage.disk import RealFile
-    from fastzk.storage.snapshot_file import SnapshotDamaged, read_chunks, read_header
-
     try:
         with closing(RealFile(str(file), os.O_RDONLY)) as there:
             meta, header = read_header(there)
@@ -116,11 +113,6 @@ def restore(connection: Connection, file: str, node_options: Sequence[str]) -> N
     """Makes the data directory of a node that begins with the backup in FILE (- is standard input).
 
     NODE_OPTIONS are those that its fastzk-node is started with.  Each node of the new ensemble needs it before its first start."""
-    from fastzk.node.engine.logged_members import first_members
-    from fastzk.node.main import parse_arguments
-    from fastzk.storage.new_history import ANOTHER_WAS_FINISHED, restore_into
-    from fastzk.storage.stored_state import read_state
-
     config = parse_arguments([*node_options, "--insecure-listen"])  # nothing listens here
     path = str(config.data_dir)
     with making_directory(path):
@@ -139,9 +131,6 @@ COMMANDS = [backup, restore]
 
 def _given_state() -> StoredState:
     """From standard input, by way of a file: its pieces are not read in their order."""
-    from fastzk.storage.disk import RealFile
-    from fastzk.storage.stored_state import read_backup
-
     check_input()
     with tempfile.TemporaryFile() as copy:
         while piece := sys.stdin.buffer.read(COPY_BYTES):

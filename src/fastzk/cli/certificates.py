@@ -14,9 +14,11 @@ import sys
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+lazy from types import ModuleType
 
 import click
+lazy from cryptography import x509
 
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.cli.files import replacing
@@ -24,13 +26,7 @@ from fastzk.node.security.certificates import subject_name
 from fastzk.storage.disk import RealDisk
 from fastzk.storage.syncing import sync
 from fastzk.text_files import password_bytes_of
-
-if TYPE_CHECKING:
-    from types import ModuleType
-
-    from cryptography import x509
-
-    from fastzk.cli.authority import Key
+lazy from fastzk.cli.authority import Key
 
 AUTHORITY_DAYS = 3650
 DAYS = 365

@@ -5,17 +5,14 @@ import sys
 import time
 from collections.abc import Sequence
 from itertools import islice
-from typing import TYPE_CHECKING
 
 import click
 
 from fastzk.addresses import TLS_SCHEMES, parse_hosts
 from fastzk.cli.connection import Connection, NoServer, pass_connection
 from fastzk.cli.places import Place
-
-if TYPE_CHECKING:
-    from fastzk.zookeeper.differences import Difference
-    from fastzk.zookeeper.following import Follower
+lazy from fastzk.zookeeper.differences import Difference, differences
+lazy from fastzk.zookeeper.following import QUORUM_PORT, Follower
 
 POLL_S = 0.2
 TOLD_EVERY_S = 60.0  # where nobody looks on
@@ -55,8 +52,6 @@ COMMANDS: Sequence[click.Command] = [compare]
 
 def following(connection: Connection, members: str, *, awaits_end: bool = False) -> Follower:
     """Raises AddressError, ConfigurationError, OSError."""
-    from fastzk.zookeeper.following import QUORUM_PORT, Follower
-
     tls = Place(members, tls=connection.tls).tls_client()
     return Follower(parse_hosts(members, QUORUM_PORT, TLS_SCHEMES)[0], tls, awaits_end=awaits_end)
 
@@ -132,8 +127,6 @@ def _json_of(follower: Follower) -> dict[str, object]:
 
 
 def _tell_differences(connection: Connection, follower: Follower, other: Follower) -> None:
-    from fastzk.zookeeper.differences import differences
-
     found = list(islice(differences(follower.tree.arena, other.tree.arena), DIFFERENCES_MAX + 1))
     for each in found[:DIFFERENCES_MAX]:
         connection.say(

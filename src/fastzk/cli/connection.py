@@ -6,7 +6,7 @@ Errors say what happened and what to do (told())."""
 import os
 import re
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -38,9 +38,7 @@ from fastzk.errors import (
     UnimplementedError,
 )
 from fastzk.transport.spoken import NATIVE, ZOOKEEPER, advice
-
-if TYPE_CHECKING:
-    from fastzk.cli.gateway import Gateway
+lazy from fastzk.cli.gateway import Gateway
 
 _CREDENTIAL = re.compile(r"digest:|auth:|sasl:\S*:|\b(?:digest|sasl)\s+\S+:")  # also behind a mistyped command
 CONNECT_S_MAX = 5.0  # unless --connect-timeout says otherwise
@@ -112,8 +110,6 @@ class Connection:
         hosts, chroot = self.place.hosts()
         servers = self.place.servers
         if self.place.is_zookeeper:
-            from fastzk.cli.gateway import Gateway  # it takes asyncio, for which nobody else should wait
-
             self._gateway = Gateway(hosts, self.place.tls_client())
             servers = f"127.0.0.1:{self._gateway.port}{chroot}"
         auth = [(each.scheme, each.secret) for each in self.place.auth]

@@ -12,7 +12,6 @@ import os
 import queue as queues
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import click
 
@@ -25,9 +24,7 @@ from fastzk.client.client import Client
 from fastzk.data import WatchedEvent
 from fastzk.defs import EventType
 from fastzk.errors import LockTimeout
-
-if TYPE_CHECKING:
-    from fastzk.recipes import LockingQueue
+lazy from fastzk.recipes import Lock, LockingQueue
 
 
 def _without_dashes(context: click.Context, parameter: click.Parameter, words: tuple[str, ...]) -> tuple[str, ...]:
@@ -158,14 +155,10 @@ COMMANDS: list[click.Command] = [lock, elect, queue, watch]
 
 
 def _queue(client: Client, path: str) -> LockingQueue:
-    from fastzk.recipes import LockingQueue  # no other command should wait for the recipes
-
     return LockingQueue(client, path)
 
 
 def _run_locked(connection: Connection, path: str, wait_s: float | None, code: int, command: Sequence[str]) -> int:
-    from fastzk.recipes import Lock
-
     client = connection.client
     held = Lock(client, path, os.uname().nodename)
     is_ours = False

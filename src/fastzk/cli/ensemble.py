@@ -44,6 +44,9 @@ from fastzk.errors import (
     UnimplementedError,
 )
 from fastzk.text_files import lines_of
+lazy from fastzk._core.apply.machine import RULES
+lazy from fastzk.state.members import Members
+lazy from fastzk.state.reconfig import FINALIZE, Texts, parse_reconfig, wanted_members
 
 _MEMBER = re.compile(r"server\.(?P<id>\d+)\s*=\s*(?P<where>\S.*)")
 _LIMIT = click.IntRange(-1, 2**63 - 1)  # a larger one no server can read
@@ -253,9 +256,6 @@ def delquota(connection: Connection, /, path: str, **named: bool) -> None:
 @pass_connection
 def finalize(connection: Connection) -> None:
     """Ends an upgrade: the new version's rules hold, and no node can go back to the old one; for the super user."""
-    from fastzk._core.apply.machine import RULES
-    from fastzk.state.reconfig import FINALIZE
-
     try:
         connection.client.reconfig(f"{FINALIZE} {RULES}", None, None)
     except NoAuthError:
@@ -333,9 +333,6 @@ def _who_is_missing(client: Client, wanted: str | None) -> str:
 
 def _why_refused(asked: tuple[str | None, str | None, str | None, int], config: str) -> str:
     """Servers answer a number only, so their rules are asked here once more.  config: as they have it."""
-    from fastzk.state.members import Members  # what servers know; no command that goes well should wait for it
-    from fastzk.state.reconfig import Texts, parse_reconfig, wanted_members
-
     example = "a server is ID=HOST:PORT;HOST:PORT, the second for its clients, as in 4=10.0.0.4:2881;10.0.0.4:2181"
     try:
         wanted = parse_reconfig(Texts(*asked))

@@ -9,15 +9,17 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from fastzk.cli.backup import tell_faults
 from fastzk.cli.connection import Connection, pass_connection
-
-if TYPE_CHECKING:
-    from fastzk.zookeeper._snapshot_writer import Contents
+lazy from fastzk.node.admin.outside_query import read_newest
+lazy from fastzk.storage.data_directory import IDENTITY_NAME
+lazy from fastzk.storage.directory_lock import is_in_use
+lazy from fastzk.storage.new_history import begin_history, epoch_above
+lazy from fastzk.zookeeper._snapshot_writer import ROOT_QUOTA, Contents, SnapshotWriter
+lazy from fastzk.zookeeper.new_directory import PIECE_BYTES, check_target, write_directory
 
 # ZooKeeper's jute.maxbuffer, unless it is set.  One that is has room for a request with the data, and is rounded up.
 JUTE_BYTES_MAX = 0xFFFFF
@@ -39,13 +41,6 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
     Give each server of the new ensemble a copy of TARGET before the first one starts.
 
     Gives 1 when the node runs and is cut off, its disk lags, or its file `vote` is lost: TARGET has what it had last."""
-    from fastzk.node.admin.outside_query import read_newest
-    from fastzk.storage.data_directory import IDENTITY_NAME
-    from fastzk.storage.directory_lock import is_in_use
-    from fastzk.storage.new_history import begin_history, epoch_above
-    from fastzk.zookeeper._snapshot_writer import SnapshotWriter
-    from fastzk.zookeeper.new_directory import PIECE_BYTES, check_target, write_directory
-
     _check_names(data, directory)
     check_target(directory)  # before all is read
     if not os.path.exists(f"{data}/{IDENTITY_NAME}") and os.path.exists(f"{data}/fastzk/{IDENTITY_NAME}"):
@@ -78,8 +73,6 @@ def export_zookeeper(connection: Connection, data: str, directory: str, restore:
 
 def _check_names(data: str, directory: str) -> None:
     """Raises click.UsageError for a TARGET that cannot be meant."""
-    from fastzk.storage.data_directory import IDENTITY_NAME
-
     target = Path(os.path.realpath(directory))
     if directory in ("", "-"):
         raise click.UsageError("TARGET is a directory that is to be made: give it a name")
@@ -93,8 +86,6 @@ def _check_names(data: str, directory: str) -> None:
 
 def _hints(contents: Contents) -> Iterator[str]:
     """What ZooKeeper would do with the directory that its owner might not expect, a line each."""
-    from fastzk.zookeeper._snapshot_writer import ROOT_QUOTA
-
     if contents.lost_sessions:
         yield (
             f"{contents.lost_sessions} sessions began with fastzk, and ZooKeeper does not know their passwords: their clients "

@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import zmq
 import zmq.asyncio
@@ -32,9 +32,7 @@ from fastzk.limits import FAREWELL_MS, REPLY_BYTES_MAX
 from fastzk.wire.frames import FrameSplitter, frame
 from fastzk.wire.jute import RecordError
 from fastzk.wire.records import decode_reply_header
-
-if TYPE_CHECKING:
-    from fastzk.client.tls import Tls
+lazy from fastzk.client.tls import Tls
 
 CONNECT_S_MAX = 2.0  # for one server; then the next is tried
 NEXT_S = 0.25  # for one address of a server; then the next is tried beside it

@@ -7,16 +7,18 @@ import time
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 import click
 
 from fastzk.cli.connection import Connection, pass_connection
 from fastzk.cli.new_directory import making_directory
-
-if TYPE_CHECKING:
-    from fastzk.zookeeper.reading import Found
-    from fastzk.zookeeper.snapshot_reader import Tell
+lazy from fastzk.node.engine.logged_members import first_members
+lazy from fastzk.node.main import parse_arguments, zookeeper_log_dir
+lazy from fastzk.storage.new_history import ANOTHER_WAS_FINISHED
+lazy from fastzk.zookeeper.files import check_ended, find_files
+lazy from fastzk.zookeeper.first_state import check_empty, config_version, found_ensemble
+lazy from fastzk.zookeeper.reading import Found, read_files
+lazy from fastzk.zookeeper.snapshot_reader import Tell
 
 TELL_S = 0.2
 
@@ -38,13 +40,6 @@ def import_zookeeper(
     Its clients come back with their sessions.  All servers of ZooKeeper must have ended; of their files those with the highest
     epoch and zxid count, which --check tells.  NODE_OPTIONS are those that the node's fastzk-node is started with.  Each node of
     the new ensemble needs the same files, before its first start."""
-    from fastzk.node.engine.logged_members import first_members
-    from fastzk.node.main import parse_arguments, zookeeper_log_dir
-    from fastzk.storage.new_history import ANOTHER_WAS_FINISHED
-    from fastzk.zookeeper.files import check_ended, find_files
-    from fastzk.zookeeper.first_state import check_empty, config_version, found_ensemble
-    from fastzk.zookeeper.reading import read_files
-
     if no_log and log_dir:
         raise click.UsageError("--log-dir and --no-log say different things")
     config = parse_arguments([*([] if check else node_options), "--insecure-listen"], is_import=True)  # nothing listens here

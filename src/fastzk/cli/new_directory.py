@@ -6,12 +6,12 @@ from contextlib import contextmanager
 
 import click
 
+lazy from fastzk.storage.data_directory import IDENTITY_NAME, IdentityError
+
 
 @contextmanager
 def making_directory(path: str) -> Iterator[None]:
     """Around the making of a data directory.  Who interrupts that is told whether it is made: on an empty one a node starts."""
-    from fastzk.storage.data_directory import IDENTITY_NAME, IdentityError
-
     identity = f"{path}/{IDENTITY_NAME}"
     was_used = os.path.exists(identity)
     try:

@@ -12,7 +12,7 @@ import re
 import stat
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 
@@ -20,9 +20,7 @@ from fastzk.addresses import NATIVE_SCHEMES, TLS_SCHEMES, ZOOKEEPER_SCHEMES, sch
 from fastzk.client.hosts import Address, parse_hosts
 from fastzk.defs import NATIVE_PORT, TLS_PORT, ZOOKEEPER_PORT
 from fastzk.text_files import lines_of, password_of
-
-if TYPE_CHECKING:
-    from fastzk.client.tls import Tls
+lazy from fastzk.client.tls import Tls
 
 SCHEME = "zk://"
 
@@ -96,8 +94,6 @@ class Place(NamedTuple):
         """The same for who speaks it himself; None in the clear.  Raises ConfigurationError, OSError."""
         if not self.is_tls:
             return None
-        from fastzk.client.tls import Tls  # with ssl: nobody else waits for it
-
         options = self.tls_options()
         del options["use_ssl"]
         return Tls(**options)

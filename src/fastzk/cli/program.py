@@ -61,6 +61,8 @@ from fastzk.errors import ClientTimeoutError, ConnectionLoss, FastzkError, LockT
 from fastzk.storage.permissions import mode_advice
 from fastzk.text_files import lines_of
 from fastzk.version import VERSION
+lazy from fastzk.cli.shell import run_shell
+lazy from fastzk.cli.stored import StoredConnection
 
 NO_SERVER = os.EX_UNAVAILABLE
 ENDS = ("quit", "exit")
@@ -147,16 +149,12 @@ def cli(
     place = place._replace(auth=who or place.auth, tls=files.over(place.tls))
     connection = Connection(place, timeout, is_json or output == "json", who, connect_s, files)
     if data_dir is not None:
-        from fastzk.cli.stored import StoredConnection  # with all that a server answers with
-
         connection = StoredConnection(data_dir, connection)
     context.obj = connection
     context.call_on_close(connection.close)
     if context.invoked_subcommand is not None:
         return 0
     if sys.stdin is not None and sys.stdin.isatty():
-        from fastzk.cli.shell import run_shell  # nobody else needs a terminal's library
-
         run_shell(connection)
         return 0
     return _run_file(connection)

@@ -10,6 +10,7 @@ from fastzk.cli.places import credential_of
 from fastzk.defs import WatcherType
 from fastzk.errors import NoWatcherError
 from fastzk.version import VERSION
+lazy from fastzk.cli.program import run_line  # which knows all commands, this one too
 
 _MODES = {"PERSISTENT": False, "PERSISTENT_RECURSIVE": True}
 
@@ -132,8 +133,6 @@ def redo(connection: Connection, number: int) -> int | None:
     _check_shell(connection, "your own shell has a history, too")
     if number >= len(connection.history):
         raise click.UsageError(f"`history` ends with {len(connection.history) - 1}")
-    from fastzk.cli.program import run_line  # which knows all commands, this one too
-
     line = connection.history[number]
     click.echo(line, err=True)
     return run_line(connection, line)

@@ -8,6 +8,10 @@ from pathlib import Path
 import click
 
 from fastzk.cli.connection import Connection, pass_connection
+lazy from fastzk.node.main import check as check_file
+lazy from fastzk.node.process.settings import read_settings
+lazy from fastzk.storage.data_directory import one_below
+lazy from fastzk.storage.disk import RealDisk
 
 
 @click.command()
@@ -15,10 +19,6 @@ from fastzk.cli.connection import Connection, pass_connection
 @pass_connection
 def show(connection: Connection, data_dir: Path) -> None:
     """What the node of DATA_DIR was started with, and where each value comes from."""
-    from fastzk.node.process.settings import read_settings
-    from fastzk.storage.data_directory import one_below
-    from fastzk.storage.disk import RealDisk
-
     try:
         settings = read_settings(data_dir)
     except FileNotFoundError:
@@ -35,8 +35,6 @@ def check(file: str, node_options: Sequence[str]) -> None:
     """What becomes of each line of a zoo.cfg.  NODE_OPTIONS are those that fastzk-node is given besides.
 
     Gives 1 when no node would start so."""
-    from fastzk.node.main import check as check_file
-
     check_file(["--check", file, *node_options])
 
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import click
 
@@ -24,10 +24,8 @@ from fastzk.cli.connection import Connection, pass_connection
 from fastzk.client.hosts import Address, parse_hosts, tls_members_in
 from fastzk.defs import NOT_SERVING_KEY, TLS_PORT, ZOOKEEPER_PORT
 from fastzk.errors import ClientTimeoutError, ConnectionLoss
-
-if TYPE_CHECKING:
-    from fastzk.cli.member_ports import Ports
-    from fastzk.client.tls import Tls
+lazy from fastzk.cli.member_ports import Ports, clear_ports, tls_ports
+lazy from fastzk.client.tls import Tls
 
 ANSWER_S_MAX = 2.0
 ANSWER_BYTES_MAX = 65536
@@ -136,8 +134,6 @@ def unknown_voters(ports: Ports, *, is_tls: bool) -> list[Node]:
 
 
 def _ports(connection: Connection) -> Ports:
-    from fastzk.cli.member_ports import clear_ports, tls_ports  # no other command waits for what it needs
-
     config, place = connection.client.get_config()[0].decode(), connection.place
     return tls_ports(config, place.hosts()[0]) if place.is_tls else clear_ports(config)
 

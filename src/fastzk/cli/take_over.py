@@ -21,15 +21,16 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 import click
 
 from fastzk.cli.compare import POLL_S, Teller, find_leader, following, state_of
 from fastzk.cli.connection import Connection, pass_connection
-
-if TYPE_CHECKING:
-    from fastzk.zookeeper.following import Follower, HeldTree
+lazy from fastzk.zookeeper._snapshot_writer import SnapshotWriter
+lazy from fastzk.zookeeper.following import Follower, HeldTree
+lazy from fastzk.zookeeper.log_tail import find_logs, read_tail
+lazy from fastzk.zookeeper.new_directory import PIECE_BYTES, write_directory
+lazy from fastzk.zookeeper.running_servers import look
 
 QUIET_COUNT_MIN = 2
 PATIENCE_S = 3.0  # before it is said what is waited for
@@ -183,8 +184,6 @@ def _wait_stopped(guide: Guide, follower: Follower) -> None:
 
 def _look(follower: Follower) -> dict[str, bool | None]:
     """Whether each server runs; None where that cannot be told."""
-    from fastzk.zookeeper.running_servers import look
-
     found = {f"server {server.number}": server.is_running for server in look(follower.members)}
     if follower.leader is not None:
         found[f"the leader, {follower.leader}"] = True
@@ -193,8 +192,6 @@ def _look(follower: Follower) -> dict[str, bool | None]:
 
 def _look_for_log(log_dir: str) -> None:
     """Says so if there is none; it may be copied there once the servers are stopped."""
-    from fastzk.zookeeper.log_tail import find_logs
-
     try:
         find_logs(log_dir)
     except (ValueError, OSError) as error:
@@ -225,8 +222,6 @@ def _find_tail(named: str | None, zxid: int) -> tuple[str, list[bytes]]:
     """A log, and its records behind that one; it asks until there are some, or nothing is typed.  Raises click.Abort.
 
     named: beforehand.  That is the answer if it can be read."""
-    from fastzk.zookeeper.log_tail import read_tail
-
     while log_dir := named or _ask_path("Where a stopped server has its log (Enter goes on without)", default=""):
         try:
             tail = read_tail(log_dir, zxid)
@@ -253,9 +248,6 @@ def _plainly(error: Exception) -> str:
 
 def _write(connection: Connection, tree: HeldTree, target: str) -> str:
     """Gives where it is.  Raises click.Abort, ReplayError."""
-    from fastzk.zookeeper._snapshot_writer import SnapshotWriter
-    from fastzk.zookeeper.new_directory import PIECE_BYTES, write_directory
-
     tree.replay.settle()
     while True:
         writer = SnapshotWriter(tree.arena, PIECE_BYTES)

@@ -18,6 +18,8 @@ import click
 
 from fastzk.data import ACL, Id, WatchedEvent, ZnodeStat
 from fastzk.defs import EventType, Perms
+lazy from fastzk._core.tree.acl import cleaned
+lazy from fastzk.wire.jute import ACLS
 
 IDS = "there are world:anyone, digest:USER:HASH, sasl:NAME, x509:CN=NAME, ip:ADDRESS and ip:ADDRESS/BITS"
 # The shortest id behind which an entry can end.  It may have commas: exports were written so.
@@ -131,9 +133,6 @@ def acl_of(text: str) -> list[ACL]:
 
 def is_valid_id(named: Id) -> bool:
     """Whether fastzk's nodes take it in an ACL."""
-    from fastzk._core.tree.acl import cleaned  # few commands need these
-    from fastzk.wire.jute import ACLS
-
     return cleaned(ACLS.encode([ACL(int(Perms.READ), named)])) is not None
 
 

@@ -42,9 +42,7 @@ from fastzk.data import ACL, OPEN_ACL_UNSAFE
 from fastzk.defs import TLS_PORT, ClientState, KeeperState, OpCode
 from fastzk.errors import AuthFailedError, ClientTimeoutError, ConfigurationError, ConnectionLoss, FastzkError, TlsError
 from fastzk.transport.spoken import advice
-
-if TYPE_CHECKING:
-    from fastzk.client.tls import Tls
+lazy from fastzk.client.tls import Tls
 
 Listener = Callable[[ClientState], object]
 _ADD = int(OpCode.ADD)
@@ -380,8 +378,6 @@ class Client(Calls, Identities, PersistentWatches, Ensemble):
 
 
 def _make_tls(*what: Any) -> Tls:
-    from fastzk.client.tls import Tls  # with ssl: nobody else waits for it
-
     return Tls(*what)
 
 

@@ -22,7 +22,7 @@ import time
 from _queue import SimpleQueue  # gevent puts one for greenlets in the place of queue's
 from collections.abc import Callable
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import zmq
 
@@ -37,9 +37,8 @@ from fastzk.client.zmq_context import running_context
 from fastzk.defs import KeeperState
 from fastzk.errors import ConfigurationError
 from fastzk.transport.lookup import Lookup, Resolver, numeric, resolve
-
-if TYPE_CHECKING:
-    from fastzk.client.tls import Tls
+lazy from fastzk.client.tls import Tls
+lazy from fastzk.client.tunnels import Tunnels
 
 # What a client opens until it is connected: three of the CallerIo's, and those of libzmq; some more for looking up a name.  TLS
 # takes these besides.
@@ -78,8 +77,6 @@ class Driver:
         self._pid = os.getpid()
         self._tunnels = None
         if tls is not None:
-            from fastzk.client.tunnels import Tunnels  # with ssl: nobody else waits for it
-
             try:
                 self._tunnels = Tunnels(tls)
             except OSError, RuntimeError:

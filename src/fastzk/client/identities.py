@@ -13,6 +13,7 @@ from fastzk.defs import ANY_VERSION, OpCode
 from fastzk.errors import AuthFailedError
 from fastzk.wire import records
 from fastzk.wire.jute import BUFFER
+lazy from fastzk.client.proof import Proof
 
 
 class Identities(Caller):
@@ -40,8 +41,6 @@ class Identities(Caller):
 
     def _prove(self, credential: str | bytes) -> AsyncResult[bool]:
         """By SASL, word for word."""
-        from fastzk.client.proof import Proof  # with hashes: nobody else waits for them
-
         proof = Proof(credential)
         result: AsyncResult[bool] = self._result(None, values.true_of)
 

@@ -11,7 +11,7 @@ Rule: a server that knows no pages tells the whole list as one."""
 
 import struct
 from collections.abc import AsyncIterator, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from fastzk.client import values
 from fastzk.client.caller import Caller
@@ -21,9 +21,7 @@ from fastzk.client.watches import WatchFunction, WatchKind
 from fastzk.data import ZnodeStat
 from fastzk.defs import OpCode
 from fastzk.errors import FastzkError, NoNodeError
-
-if TYPE_CHECKING:
-    from fastzk.client.aio_calls import AsyncCalls
+lazy from fastzk.client.aio_calls import AsyncCalls
 
 _GET_CHILDREN2 = int(OpCode.GET_CHILDREN2)
 _PLACE = struct.Struct("!ii")  # before which, and how many

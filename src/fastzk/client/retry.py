@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from types import CoroutineType
 from typing import cast
+lazy import asyncio
 
 from fastzk.client.values import is_async
 from fastzk.errors import (
@@ -87,8 +88,6 @@ class Retry:
 
     async def in_loop[**P, T](self, func: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """The same for asyncio."""
-        import asyncio  # which a client for threads does without
-
         pause_s = self._pauses()
         while True:
             try:

@@ -4,16 +4,13 @@ Rule: a link connects once and is thrown away; libzmq never reconnects it, so no
 Rule: only the client's thread touches it."""
 
 import sys
-from typing import TYPE_CHECKING
 
 import zmq
 
 from fastzk.client.hosts import Address
 from fastzk.client.session import FAREWELL
 from fastzk.limits import FAREWELL_MS, MESSAGE_BYTES_MAX
-
-if TYPE_CHECKING:
-    from fastzk.client.tunnels import Tunnel
+lazy from fastzk.client.tunnels import Tunnel
 
 NO_TLS = "does not speak TLS"
 # Twelve days, long after a lost link was closed.  With -1 libzmq lists the machine's interfaces to forget a lost endpoint, and

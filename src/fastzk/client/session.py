@@ -19,7 +19,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Sequence
 from enum import Enum
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fastzk import limits
 from fastzk.client import unanswered
@@ -41,9 +41,7 @@ from fastzk.errors import (
 )
 from fastzk.wire import frames, records
 from fastzk.wire.jute import RecordError
-
-if TYPE_CHECKING:
-    from fastzk.client.proof import Proof
+lazy from fastzk.client.proof import Proof
 
 NOT_ACCEPTED = "the server does not accept who we say we are"
 # Bits of protocolVersion: results are wanted, or kept; we go where we are sent; we were sent here; how large may a request be?
@@ -327,8 +325,6 @@ class Session:
         self._adds = bool(response.protocol_version & _ADDS)
         self._takes = response.request_bytes_max or limits.FRAME_BYTES_MAX
         if credentials := [credential for scheme, credential in self._credentials if scheme == "sasl"]:
-            from fastzk.client.proof import Proof  # with hashes: nobody else waits for them
-
             self._proofs = [Proof(each) for each in credentials]
             self.phase = Phase.PROVING
             self._opening = sasl_frame(b"")

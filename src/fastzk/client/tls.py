@@ -11,6 +11,7 @@ from fastzk.client.server_connection import NO_TLS
 from fastzk.config import ConfigError
 from fastzk.errors import ConfigurationError
 from fastzk.node.security.tls_context import held, read_pem
+lazy from fastzk.node.security.refused_certificates import read_refused
 
 # What a server says of this client's certificate, as OpenSSL's reasons end.
 _ALERTS = {
@@ -95,8 +96,6 @@ class Tls:
 
     def _refuse(self, context: ssl.SSLContext, path: Path) -> None:
         """Has the context refuse those of a file.  Raises ConfigurationError."""
-        from fastzk.node.security.refused_certificates import read_refused  # few have such a file
-
         try:
             refused = read_refused(path)
         except ConfigError as error:

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
+lazy import difflib
 
 from fastzk import defs, limits
 from fastzk.addresses import TLS_SCHEMES, ZOOKEEPER_SCHEMES
@@ -51,6 +52,8 @@ from fastzk.node.security.secret_files import SUPER_DIGEST_VARIABLE, SecretFile,
 from fastzk.storage.data_directory import LOG_NAME, SNAPSHOTS_NAME, IdentityError
 from fastzk.storage.mounts import durability_warnings
 from fastzk.version import VERSION
+lazy from fastzk.node.process.recover import main as recover
+lazy from fastzk.node.process.zoo_cfg import load
 
 logger = logging.getLogger("fastzk.node")
 
@@ -94,8 +97,6 @@ def _with_file(
     path = given.check or given.config
     zoo = ZooCfg()
     if path:
-        from fastzk.node.process.zoo_cfg import load  # with all that ZooKeeper knows of
-
         zoo = load(path, given.id, given.data_dir, is_import, is_check=bool(given.check))
     return parser.parse_args([*zoo.words, *arguments]), zoo
 
@@ -225,8 +226,6 @@ class _Parser(argparse.ArgumentParser):
         if unknown and unknown[0].endswith((".cfg", ".properties")) and not unknown[0].startswith("-"):
             self.error(f"{unknown[0]}: a file of settings stands first, or behind --config")
         if unknown:
-            import difflib  # only who mistypes waits for it
-
             near = difflib.get_close_matches(unknown[0].partition("=")[0], self._option_string_actions, 1)
             self.error(f"there is no option {unknown[0]}" + (f"; did you mean {near[0]}?" if near else ""))
         return options
@@ -482,8 +481,6 @@ def main() -> int:
     if_interrupted = 128 + signal.SIGINT  # a check is not passed then, and a recovery not done
     try:
         if sys.argv[1:2] == ["recover"]:
-            from fastzk.node.process.recover import main as recover  # it is needed once in a lifetime
-
             return recover(sys.argv[2:])
         parser, arguments = _parser(), _named(sys.argv[1:])
         options, zoo = _with_file(parser, arguments)

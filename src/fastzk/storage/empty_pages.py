@@ -5,14 +5,11 @@ Rule: the arena's writer does it, between two writes, some milliseconds at a tim
 
 import logging
 import os
-from typing import TYPE_CHECKING
+lazy from collections.abc import Buffer
 
 from fastzk._core.memory.allocator import take_empty
 from fastzk._core.memory.arena import Arena
 from fastzk.storage._pages import give_back, trim_heap
-
-if TYPE_CHECKING:
-    from collections.abc import Buffer
 
 PAGE = 4096
 # Of what is above the heap, at a time.

@@ -18,14 +18,11 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator
 from errno import EAGAIN, EBUSY, EINVAL, ENOMEM
-from typing import TYPE_CHECKING
+lazy from collections.abc import Buffer
 
 from fastzk._core.memory.arena import Arena
 from fastzk.storage._pages import join, make_huge, resident
 from fastzk.storage.shm import HUGE_PAGE
-
-if TYPE_CHECKING:
-    from collections.abc import Buffer
 
 # Only whole pieces are joined.  Trees that are smaller are found without: a processor knows the places of some 2,000 pages.
 PIECE = 16 << 20

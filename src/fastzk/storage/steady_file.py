@@ -4,12 +4,9 @@ It is synced as it grows: a flood of dirty pages would delay the log's next sync
 
 import os
 from io import BufferedWriter
-from typing import TYPE_CHECKING
+lazy from collections.abc import Buffer
 
 from fastzk import limits
-
-if TYPE_CHECKING:
-    from collections.abc import Buffer
 
 
 class SteadyFile(BufferedWriter):

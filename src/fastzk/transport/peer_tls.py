@@ -3,10 +3,8 @@
 A connection lasts as long as the certificates and lists that it was made with.  When these have changed whoever has called makes
 another one first, and ends this one then, so that nothing is lost; one that is not replaced within RENEW_S is cut off."""
 
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    from ssl import SSLContext  # takes long, and not every node needs it
+from typing import Protocol
+lazy from ssl import SSLContext
 
 # From asking for another connection to the end of the one that is there.
 RENEW_S = 5.0

@@ -9,6 +9,7 @@ import socket
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+lazy import ssl
 
 from fastzk.addresses import Address
 from fastzk.defs import NATIVE_PORT, TLS_PORT, ZOOKEEPER_PORT
@@ -57,8 +58,6 @@ def advice(addresses: Iterable[Address], *, is_native: bool, is_tls: bool = Fals
 
 
 def _client_hello() -> bytes:
-    import ssl  # takes longer than all else here, and nobody needs it who has the right port
-
     said = ssl.MemoryBIO()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     with suppress(ssl.SSLWantReadError):

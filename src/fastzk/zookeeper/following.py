@@ -15,7 +15,7 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from types import TracebackType
-from typing import TYPE_CHECKING, NamedTuple, Self
+from typing import NamedTuple, Self
 
 from fastzk._core.memory.arena import Arena
 from fastzk.addresses import Address
@@ -23,9 +23,7 @@ from fastzk.zookeeper._replay import Replay, ReplayError
 from fastzk.zookeeper.learner import COUNTER_MASK, Cut, Event, Heard, Learner, Level, Piece, ProtocolError, Record, Tree, time_ms_of
 from fastzk.zookeeper.reading import new_arena
 from fastzk.zookeeper.running_servers import has_majority
-
-if TYPE_CHECKING:
-    from fastzk.client.tls import Tls
+lazy from fastzk.client.tls import Tls
 
 QUORUM_PORT = 2888
 CONNECT_S_MAX = 3.0

@@ -20,6 +20,7 @@ from fastzk.storage.new_history import begin_history, finish, write_directory
 from fastzk.storage.permissions import check_writable, why_denied
 from fastzk.storage.segments import LogDamaged
 from fastzk.storage.stored_state import StoredState, read_directory
+lazy from fastzk.node.main import parse_arguments  # which knows this command
 
 YES = "--yes"
 
@@ -34,8 +35,6 @@ def main(arguments: Sequence[str]) -> int:
     file says it any more.
 
     Gives the exit status.  Raises ConfigError, IdentityError."""
-    from fastzk.node.main import parse_arguments  # which knows this command
-
     config = parse_arguments([*(each for each in arguments if each != YES), "--insecure-listen"])  # nothing listens here
     path = str(config.data_dir)
     with ExitStack() as stack:

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Mapping
 
 from fastzk.config import ConfigError
 from fastzk.text_files import lines_of
+lazy from fastzk.node.security.credentials import digest_of
 
 SUPER_DIGEST_VARIABLE = "FASTZK_SUPER_DIGEST"
 FILE_BYTES_MAX = 1 << 20
@@ -97,8 +98,6 @@ def read_super_digest(path: str, environment: Mapping[str, str], algorithm: str 
     digests = [re.sub(_PROPERTY, "", line, count=1) for line in lines]
     if not path and not digests:
         return ""
-    from fastzk.node.security.credentials import digest_of  # an engine has no use for it
-
     example = digest_of("super:admin", algorithm)
     if not (len(digests) == 1 and _has_form(digests[0], example)):
         command = f"openssl dgst -{algorithm.lower().replace('sha-', 'sha')} -binary"

@@ -18,7 +18,6 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from fastzk import defs, limits
 from fastzk._core.memory.arena import Arena
@@ -45,10 +44,8 @@ from fastzk.node.worker.zmtp_client import stranger_count
 from fastzk.storage.shm import map_aligned, map_shared
 from fastzk.transport.rings import map_rings
 from fastzk.wire.jute import IDS, STRINGS, decode_fields
-
-if TYPE_CHECKING:
-    from fastzk.node.security.tls_door import TlsDoor
-    from fastzk.node.worker.audit_log import AuditLog
+lazy from fastzk.node.security.tls_door import TlsDoor
+lazy from fastzk.node.worker.audit_log import AuditLog, Auditor
 
 # Random bytes for session ids' passwords: a thousand connections in one turn take a third of it.
 ENTROPY_BYTES = 64 << 10
@@ -277,8 +274,6 @@ class Worker:
     def _open_door(self, tls: TlsConfig) -> None:
         """Lets in clients inside TLS.  The node has begun with certificates that can be used, but this worker may be newer: the
         others are served meanwhile."""
-        from fastzk.node.security.tls_door import TlsDoor  # with ssl
-
         try:
             self._door = TlsDoor(tls, tells=self._config.stats_slot == 0)
         except ConfigError as error:
@@ -292,8 +287,6 @@ class Worker:
             self._loop.open_tls(self._config.tls_fds, self._door)
 
     def _open_audit_log(self) -> None:
-        from fastzk.node.worker.audit_log import AuditLog, Auditor  # nobody else should wait for it
-
         auditor = Auditor(tells_ends=self._config.stats_slot == 0, digest_algorithm=self._config.digest_algorithm)
         self._link.begin_overhearing()
         self._audit = AuditLog(self._config.audit_log, auditor, self._link.take_overheard)
