@@ -35,6 +35,14 @@ def said(log_format: str, levels: str) -> list[str]:
     return done.stderr.splitlines()
 
 
+@pytest.mark.parametrize("log_format", ["text", "json"])
+def test_a_fault_is_told_when_no_descriptor_is_left(log_format: str) -> None:
+    program = PROGRAM.replace("try:", "import resource\nresource.setrlimit(resource.RLIMIT_NOFILE, (3, 3))\ntry:")
+    done = subprocess.run([sys.executable, "-c", program, log_format, "info"], capture_output=True, text=True, check=True)
+    assert "line 12" in done.stderr
+    assert "RuntimeError: never thought of" in done.stderr.splitlines()[-1]
+
+
 def test_lines_for_people() -> None:
     first, second, third, fourth, *rest = said("text", "links=debug,WARN")
     assert re.fullmatch(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} DEBUG   fastzk\.links: two", first)

@@ -12,6 +12,7 @@ import os
 import select
 import sys
 import time
+import traceback
 from typing import Any, TextIO
 
 from fastzk.config import parse_log_levels
@@ -25,7 +26,18 @@ READER_MS = 50
 _end = logging.getLogger(_END)
 
 
-class _Text(logging.Formatter):
+class _Formatter(logging.Formatter):
+    """Tells of an exception without a descriptor, too: Python imports a module for its first traceback."""
+
+    def formatException(self, ei: Any) -> str:  # noqa: N802
+        try:
+            return super().formatException(ei)
+        except OSError:
+            places = [f'  File "{frame.f_code.co_filename}", line {line}' for frame, line in traceback.walk_tb(ei[2])]
+            return "\n".join(["Traceback (most recent call last):", *places, f"{ei[0].__name__}: {ei[1]}"])
+
+
+class _Text(_Formatter):
     """For people."""
 
     def __init__(self) -> None:
@@ -37,7 +49,7 @@ class _Text(logging.Formatter):
         return self.formatException(record.exc_info) if record.exc_info else f"{_END}: {record.getMessage()}"
 
 
-class _Json(logging.Formatter):
+class _Json(_Formatter):
     """For machines."""
 
     def format(self, record: logging.LogRecord) -> str:
