@@ -67,6 +67,13 @@ def test_a_file_is_one_idea_and_not_too_long(path: Path) -> None:
     assert lines <= LINES_MAX, f"{name(path)} has {lines} lines; {LINES_MAX} are allowed: split it by idea"
 
 
+@of_each(CYTHON + [path for path in PYTHON if path.with_suffix(".pxd").exists()])
+def test_what_is_compiled_names_several_exceptions_in_parentheses(path: Path) -> None:
+    """Cython 3.3 reads `except A, B:` as Python 2 did, and says nothing: B is not caught."""
+    found = re.findall(r"^ *except +[\w.]+,.*", path.read_text(), re.MULTILINE)
+    assert not found, f"{name(path)}: {found[0].strip()} needs parentheses, and `# fmt: skip` to keep them"
+
+
 @of_each(PYTHON)
 def test_a_function_fits_a_screen(path: Path) -> None:
     for item in ast.walk(ast.parse(path.read_text())):

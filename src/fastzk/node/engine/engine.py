@@ -206,7 +206,7 @@ class Engine:
         try:
             while not (self._is_ending and core.may_end()):
                 self._turn()
-        except LogFailed, OSError:
+        except (LogFailed, OSError):  # fmt: skip
             # The reason may be that there is no directory any more, or another; then that is what to say.
             check_still_there(data_dir)
             check_not_replaced(core.log.disk, data_dir, inode)

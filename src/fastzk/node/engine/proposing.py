@@ -86,7 +86,7 @@ class Proposing:
         except Busy:
             self.pending.put_back(taken)
             return False, []
-        except NotLeader, EpochFull:
+        except (NotLeader, EpochFull):  # fmt: skip
             self.pending.take_all()
             return False, []
         return True, reconfigs
