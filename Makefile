@@ -56,10 +56,8 @@ help:
 	@echo 'make bench-page     the same pages again, of the figures there are'
 	@echo 'make clean      all of it away again'
 
-# pip itself comes first: that of Python 3.11 takes twice as long for the rest.
 $(VENV)/.deps: requirements/dev.txt
 	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --constraint requirements/dev.txt --upgrade pip
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --requirement requirements/dev.txt
 	@touch $@
 

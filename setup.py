@@ -16,6 +16,8 @@ FASTZK_BUILD chooses the mode (run `make clean` when changing it):
 import gc
 import os
 import platform
+import shlex
+import subprocess
 import sysconfig
 from pathlib import Path
 
@@ -29,8 +31,11 @@ MODE = os.environ.get("FASTZK_BUILD", "release")
 # A container may see all cores of its host, and have memory for few compilers.
 JOBS = int(os.environ.get("FASTZK_BUILD_JOBS", min(os.cpu_count() or 1, 4)))
 WITH_TESTS = bool(os.environ.get("FASTZK_BUILD_TESTS"))
+COMPILER = os.environ.get("CC", sysconfig.get_config_var("CC"))
+STANDARD = "-std=gnu23"
+GCC_MIN = 16
 # Where GCC knows a bound of a size it copies by `rep movs`, which is slower than the C library for a path or a znode.
-IS_GCC_ON_X86 = platform.machine() == "x86_64" and "gcc" in os.environ.get("CC", sysconfig.get_config_var("CC"))
+IS_GCC_ON_X86 = platform.machine() == "x86_64" and "gcc" in COMPILER
 COPIES = ["-mstringop-strategy=libcall"] if IS_GCC_ON_X86 else []
 FLAGS = {
     "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition", *COPIES],
@@ -58,6 +63,17 @@ COLD_ERRORS = SOURCE / "fastzk" / "_core" / "cold_errors.h"
 COLD_START = SOURCE / "fastzk" / "_core" / "cold_start.h"
 
 
+def check_compiler() -> None:
+    """Ends here, and not after minutes of Cython, if it will not do."""
+    probe = f"#if defined __GNUC__ && !defined __clang__ && __GNUC__ < {GCC_MIN}\n#error it is too old\n#endif\n"
+    try:
+        command = [*shlex.split(COMPILER), STANDARD, "-E", "-x", "c", "-"]
+        subprocess.run(command, input=probe, capture_output=True, text=True, check=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        why = error.strerror if isinstance(error, OSError) else error.stderr.strip().partition("\n")[0]
+        raise SystemExit(f"fastzk is C23 and needs GCC {GCC_MIN}; CC=PATH names it.  `{COMPILER}` will not do: {why}") from None
+
+
 def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
     """One extension for each source, named by its place below src/ or tests/."""
     headers = sorted(SOURCE.rglob("*.h"))
@@ -67,7 +83,7 @@ def extensions(paths: list[Path], flags: list[str]) -> list[Extension]:
             [str(path)],
             include_dirs=sorted({str(header.parent) for header in headers}),
             depends=["setup.py", *map(str, headers)],  # other flags are a reason to compile anew
-            extra_compile_args=["-std=gnu23", *WARNINGS, *FLAGS[MODE], *flags],
+            extra_compile_args=[STANDARD, *WARNINGS, *FLAGS[MODE], *flags],
             extra_link_args=["-fsanitize=address,undefined"] if MODE == "asan" else [],
         )
         for path in paths
@@ -94,6 +110,7 @@ def translated(paths: list[Path], directives: dict[str, object], flags: list[str
 
 def modules() -> list[Extension]:
     """All that is compiled; the largest first, so that in the end no core waits for one of them."""
+    check_compiler()
     typed = [path.with_suffix(".py") for path in sorted(SOURCE.rglob("*.pxd")) if path.with_suffix(".py").exists()]
     shared = translated([SOURCE / "fastzk" / "_shared.c"], {}, [])  # there is no such file: Cython writes it
     compiled = sorted(SOURCE.rglob("*.pyx"))

@@ -59,7 +59,7 @@ def programs() -> Programs:
     built = Programs(directory / "etcd", directory / "load")
     if not (built.server.exists() and built.load.exists()):
         if shutil.which("go") is None:
-            raise Unavailable("no Go, to build etcd with: https://go.dev/dl, or `apt-get install golang-go`")
+            raise Unavailable("no Go, to build etcd with: https://go.dev/dl has 1.27")
         print("etcd: building it from its sources; the first time this takes minutes", flush=True)
         _build(SERVER, built.server)
         _build("./load", built.load)

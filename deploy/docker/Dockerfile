@@ -1,14 +1,16 @@
 # From the root of a clone: docker build -t fastzk -f deploy/docker/Dockerfile .
-FROM python:3.13-slim-bookworm AS build
-RUN apt-get update \
-    && apt-get install -y --no-install-recommends gcc libc6-dev \
-    && rm -rf /var/lib/apt/lists/*
+FROM python:3.15-slim-trixie AS base
+
+# Debian's own compiler is too old.
+FROM gcc:16-trixie AS build
+COPY --from=base /usr/local /usr/local
+RUN ldconfig
 WORKDIR /src
 COPY pyproject.toml setup.py README.md LICENSE ./
 COPY src src
 RUN python -m venv /opt/fastzk && /opt/fastzk/bin/pip install --no-cache-dir '.[tls]'
 
-FROM python:3.13-slim-bookworm
+FROM base
 # What probes and people are used to: nc, zkServer.sh status, zkCli.sh.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends netcat-openbsd \

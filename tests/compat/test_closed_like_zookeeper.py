@@ -42,7 +42,7 @@ TALKS = {
 @pytest.fixture(scope="module", params=["digest", "sasl"])
 def both(request: pytest.FixtureRequest, java_jars: Callable[[str], str], disk: Path) -> Iterator[tuple[Address, Address]]:
     """A ZooKeeper and a node that want this scheme."""
-    jars, scheme = java_jars("zookeeper-3.9"), request.param
+    jars, scheme = java_jars("zookeeper-3.10"), request.param
     jaas, users = disk / "jaas", disk / "users"
     jaas.write_text('Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="bob-secret"; };\n')
     users.write_text("bob:bob-secret\n")

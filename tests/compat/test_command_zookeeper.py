@@ -34,7 +34,7 @@ def hosts(request: pytest.FixtureRequest, disk: Path) -> Iterator[str]:
             yield nodes.zk_hosts
     else:
         java_jars: Callable[[str], str] = request.getfixturevalue("java_jars")
-        with ZooKeeper(java_jars("zookeeper-3.9"), disk) as server:
+        with ZooKeeper(java_jars("zookeeper-3.10"), disk) as server:
             yield server.zk_host
 
 
@@ -74,7 +74,7 @@ def test_commands_answer_alike(hosts: str, tmp_path: Path) -> None:
 
 
 def test_quotas_are_those_of_zkcli(hosts: str, tmp_path: Path, java_jars: Callable[[str], str]) -> None:
-    jars = java_jars("zookeeper-3.9")
+    jars = java_jars("zookeeper-3.10")
 
     def run(*words: str, code: int = 0) -> str:
         done = fastzk(tmp_path, "-s", f"zk://{hosts}", "-o", "json", *words, code=code)

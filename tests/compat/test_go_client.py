@@ -16,7 +16,7 @@ RUN_S_MAX = 200.0
 pytestmark = [
     pytest.mark.process,
     pytest.mark.timeout(INSTALL_S_MAX + RUN_S_MAX),
-    pytest.mark.skipif(not shutil.which("go"), reason="there is no Go: `apt-get install golang-go` brings it"),
+    pytest.mark.skipif(not shutil.which("go"), reason="there is no Go: https://go.dev/dl has 1.27"),
 ]
 
 

@@ -36,7 +36,7 @@ def client(request: pytest.FixtureRequest, disk: Path) -> Iterator[Client]:
             yield from at(nodes.zk_hosts)
     else:
         java_jars: Callable[[str], str] = request.getfixturevalue("java_jars")
-        with ZooKeeper(java_jars("zookeeper-3.9"), disk) as server:
+        with ZooKeeper(java_jars("zookeeper-3.10"), disk) as server:
             yield from at(server.zk_host)
 
 

@@ -20,7 +20,7 @@ pytestmark = [
     pytest.mark.process,
     pytest.mark.long,
     pytest.mark.timeout(INSTALL_S_MAX + RUN_S_MAX),
-    pytest.mark.skipif(not shutil.which("npm"), reason="there is no npm: `apt-get install nodejs npm` brings Node and npm"),
+    pytest.mark.skipif(not shutil.which("npm"), reason="there is no npm: it comes with Node.js 26, from https://nodejs.org"),
 ]
 
 

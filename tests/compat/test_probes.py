@@ -55,7 +55,7 @@ def test_a_probe_tells_a_node_that_serves_from_one_that_is_away(
         if f"{program} " in probe.replace("{zkserver}", "nc") and shutil.which(program) is None:
             pytest.skip(f"{program} is not installed (apt-get install netcat-openbsd curl)")
     java_jars: Callable[[str], str] | None = request.getfixturevalue("java_jars") if "{jars}" in probe else None
-    jars = java_jars("zookeeper-3.9") if java_jars else ""
+    jars = java_jars("zookeeper-3.10") if java_jars else ""
 
     def status(place: dict[str, object]) -> int:
         command = ["bash", "-o", "pipefail", "-ec", probe.format(jars=jars, **place)]

@@ -24,7 +24,7 @@ def ensemble(disk: Path) -> Iterator[GrowingEnsemble]:
         yield ensemble
 
 
-@pytest.fixture(params=["3.8", "3.9"])
+@pytest.fixture(params=["3.8", "3.9", "3.10"])
 def shell(request: pytest.FixtureRequest, java_jars: Callable[[str], str], ensemble: GrowingEnsemble) -> Iterator[Shell]:
     """ZooKeeper's shell, on a follower."""
     with Shell(java_jars(f"zookeeper-{request.param}"), ensemble.followers()[0].zk_host) as shell:

@@ -17,7 +17,7 @@ from support.zookeeper import ZooKeeper
 # The first time, Maven fetches the jars.
 pytestmark = [pytest.mark.process, pytest.mark.timeout(600)]
 
-VERSIONS = ("3.8", "3.9")
+VERSIONS = ("3.8", "3.9", "3.10")
 CONFIGURED_S_MAX = 20.0
 
 # A command in each line, see zkshell.transcript.
@@ -193,7 +193,7 @@ def jars(request: pytest.FixtureRequest, java_jars: Callable[[str], str]) -> str
 @pytest.fixture(scope="module")
 def reference(jars: str, java_jars: Callable[[str], str], disk: Path) -> Iterator[str]:
     """A fresh ZooKeeper for each shell."""
-    with ZooKeeper(java_jars("zookeeper-3.9"), disk) as server:
+    with ZooKeeper(java_jars("zookeeper-3.10"), disk) as server:
         yield server.zk_host
 
 
@@ -219,7 +219,7 @@ def test_every_command_prints_what_it_prints_with_zookeeper(jars: str, expected:
     assert not differences, "\n".join(differences)
 
 
-@pytest.mark.parametrize("jars", ["3.9"], indirect=True)
+@pytest.mark.parametrize("jars", ["3.10"], indirect=True)
 @pytest.mark.parametrize("command", ["get /not-there", "ls /zookeeper", "nonsense"])
 def test_a_command_as_arguments_ends_with_the_same_status(
     jars: str, reference: str, shared_ensemble: Ensemble, command: str
@@ -230,7 +230,7 @@ def test_a_command_as_arguments_ends_with_the_same_status(
 def test_the_configuration_names_every_node_and_sends_clients_nowhere(
     java_jars: Callable[[str], str], shared_ensemble: Ensemble
 ) -> None:
-    jars, hosts = java_jars("zookeeper-3.9"), shared_ensemble.zk_hosts
+    jars, hosts = java_jars("zookeeper-3.10"), shared_ensemble.zk_hosts
     # A new ensemble writes it within a second or two of its first leader's election.
     wait_for(lambda: "version=0" in batch(jars, hosts, "config")[1], CONFIGURED_S_MAX, "the ensemble's configuration")
     status, lines = batch(jars, hosts, "config")

@@ -20,7 +20,7 @@ def heard(shell: Shell, state: str) -> None:
 
 
 def test_reads_go_on_without_a_quorum_and_writes_come_back_with_it(java_jars: Callable[[str], str], disk: Path) -> None:
-    jars = java_jars("zookeeper-3.9")
+    jars = java_jars("zookeeper-3.10")
     with Ensemble(3, disk, ["--read-only-mode"]) as nodes:
         with Shell(jars, nodes.leader().zk_host) as shell:
             assert shell.ask("create /before kept", 0)[-1] == "Created /before"

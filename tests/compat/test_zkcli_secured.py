@@ -119,7 +119,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Files:
 
 @pytest.fixture(scope="module")
 def jars(java_jars: Callable[[str], str]) -> str:
-    return java_jars("zookeeper-3.9")
+    return java_jars("zookeeper-3.10")
 
 
 @pytest.fixture(scope="module")

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.process
 SECONDS = 20.0
 SECRETS = ("adm-in-secret", "bob-secret")
 SUPER = digest_of("super:adm-in-secret")
-POM = Path(__file__).parents[1] / "compat" / "java" / "zookeeper-3.9" / "pom.xml"
+POM = Path(__file__).parents[1] / "compat" / "java" / "zookeeper-3.10" / "pom.xml"
 WHO = """
 import org.apache.zookeeper.*;
 public class Who {

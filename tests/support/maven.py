@@ -18,11 +18,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 JARS = Path(__file__).parents[2] / "build" / "jars"
-GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:build-classpath"
+GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath"
 FETCH_S_MAX = 500.0  # the first time, every jar and Maven's own plugin come over the network
 COMPILE_S_MAX = 120.0
 BRIEF = "-XX:TieredStopAtLevel=1"  # for a Java that runs for seconds: its second compiler would take more time than it saves
-INSTALL = "`apt-get install default-jdk-headless maven` brings it"
+INSTALL = "it takes a JDK 25 (https://adoptium.net) and Maven 3.10 (https://maven.apache.org)"
 
 
 class Unavailable(Exception):  # noqa: N818  (it is a state of the machine, not a mistake)
@@ -54,7 +54,7 @@ def compiled(sources: Sequence[Path], jars: str) -> str:
             return str(classes)
         with tempfile.TemporaryDirectory(dir=JARS) as scratch:
             fresh = Path(scratch) / "classes"
-            command = ["javac", f"-J{BRIEF}", "-nowarn", "-proc:none", "-encoding", "UTF-8", "-cp", jars, "-d", str(fresh)]
+            command = ["javac", f"-J{BRIEF}", "--release", "25", "-nowarn", "-proc:none", "-cp", jars, "-d", str(fresh)]
             done = subprocess.run([*command, *map(str, sources)], capture_output=True, text=True, timeout=COMPILE_S_MAX)
             if done.returncode:
                 raise RuntimeError(f"javac refuses {[path.name for path in sources]}:\n{done.stdout}{done.stderr}")

@@ -24,7 +24,7 @@ pytestmark = [
     pytest.mark.process,
     pytest.mark.long,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not shutil.which("go"), reason="there is no Go: `apt-get install golang-go` brings it"),
+    pytest.mark.skipif(not shutil.which("go"), reason="there is no Go: https://go.dev/dl has 1.27"),
 ]
 
 

@@ -33,7 +33,7 @@ def test_a_million_znodes_move_within_a_session(
         node.stop()
         grow(node.data_dir, znodes=ZNODES)
         fastzk(tmp_path, "export-zookeeper", str(node.data_dir), str(exported))
-    servers = ZooKeeperEnsemble(java_jars("zookeeper-3.9"), disk, ["-Xmx1g"])
+    servers = ZooKeeperEnsemble(java_jars("zookeeper-3.10"), disk, ["-Xmx1g"])
     for number in servers.numbers:
         shutil.copytree(exported / "version-2", servers.data(number) / "version-2")
     shutil.rmtree(exported)

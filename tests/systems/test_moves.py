@@ -28,7 +28,7 @@ def servers(
     """In the place of three nodes of fastzk."""
     monkeypatch.setattr(test_curator_kills, "ROUNDS", 1)  # the move is in the first
     with (
-        ZooKeeperEnsemble(java_jars("zookeeper-3.9"), disk) as zookeeper,
+        ZooKeeperEnsemble(java_jars("zookeeper-3.10"), disk) as zookeeper,
         Door(list(zookeeper.clients.values())) as door,
         ExitStack() as until,
     ):

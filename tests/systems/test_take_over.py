@@ -38,7 +38,7 @@ WAIT_S = 60.0
 
 @pytest.fixture
 def zookeeper(java_jars: Callable[[str], str], disk: Path) -> Iterator[ZooKeeperEnsemble]:
-    with ZooKeeperEnsemble(java_jars("zookeeper-3.9"), disk) as servers:
+    with ZooKeeperEnsemble(java_jars("zookeeper-3.10"), disk) as servers:
         yield servers
 
 
@@ -211,7 +211,7 @@ def test_the_tree_stays_the_ensemble_s_through_load_and_changes_of_leader(zookee
         assert follower.compared_count > 600
 
 
-@pytest.mark.parametrize("version", ["3.4", "3.5", "3.6", "3.8"])
+@pytest.mark.parametrize("version", ["3.4", "3.5", "3.6", "3.8", "3.9"])
 def test_older_servers_are_followed_too(java_jars: Callable[[str], str], disk: Path, version: str) -> None:
     """Before 3.6 writes bring no digest: what was followed is compared with what comes at once."""
     with ZooKeeperEnsemble(java_jars(f"zookeeper-{version}"), disk) as zookeeper:
@@ -263,7 +263,7 @@ ssl.quorum.keyStore.location={tmp_path}/server.pem
 ssl.quorum.trustStore.location={tmp_path}/ca.crt
 ssl.quorum.trustStore.type=PEM
 """
-    with ZooKeeperEnsemble(java_jars("zookeeper-3.9"), disk, config=config) as zookeeper:
+    with ZooKeeperEnsemble(java_jars("zookeeper-3.10"), disk, config=config) as zookeeper:
         words = ("--connect-timeout", "3", "--tls-ca", f"{tmp_path}/ca.crt")
         me = ("--tls-cert", f"{tmp_path}/client.guest.crt", "--tls-key", f"{tmp_path}/client.guest.key")
         said = fastzk(tmp_path, "-o", "json", *words, *me, "compare", "--once", zookeeper.members).stdout.splitlines()[-1]

@@ -181,7 +181,7 @@ def unchanged(tree: Tree) -> Tree:
     return {path: znode for path, znode in tree.items() if path not in ("/last", CONFIG)}
 
 
-@pytest.mark.parametrize(("version", "size"), [("3.9", 1), ("3.9", 3), ("3.5", 1)])
+@pytest.mark.parametrize(("version", "size"), [("3.10", 1), ("3.10", 3), ("3.9", 1), ("3.5", 1)])
 def test_all_is_there_again(exported: Exported, java_jars: Callable[[str], str], disk: Path, version: str, size: int) -> None:
     with servers(java_jars(f"zookeeper-{version}"), exported.directory, size, disk, config=TTL) as running:
         one = running[-1]
@@ -200,7 +200,7 @@ def mismatches(server: ZooKeeper) -> int:
 
 def test_life_goes_on(java_jars: Callable[[str], str], disk: Path, tmp_path: Path) -> None:
     """A session's client that cannot come back loses its lock when the session's time is over, and not before."""
-    jars, home = java_jars("zookeeper-3.9"), tmp_path / "exported"
+    jars, home = java_jars("zookeeper-3.10"), tmp_path / "exported"
     with Ensemble(1, disk) as nodes, native_client(nodes.native_hosts, HOLDER_S) as client:
         client.create("/lock", b"held", ephemeral=True)
         client.create("/box/thing", makepath=True)
@@ -230,7 +230,7 @@ def test_life_goes_on(java_jars: Callable[[str], str], disk: Path, tmp_path: Pat
 
 def test_a_client_goes_there_and_back_with_its_session(java_jars: Callable[[str], str], disk: Path, tmp_path: Path) -> None:
     """From ZooKeeper to fastzk and back to ZooKeeper, each at an address of its own."""
-    jars, states = java_jars("zookeeper-3.9"), []
+    jars, states = java_jars("zookeeper-3.10"), []
     first, last = (ZooKeeper(jars, disk, HEAP, f"dataDir={tmp_path / name}\n") for name in ("first", "last"))
     nodes = Ensemble(1, disk)
     node = nodes.node(1)
@@ -259,7 +259,7 @@ def test_a_client_goes_there_and_back_with_its_session(java_jars: Callable[[str]
 def test_clients_that_have_seen_newer_writes_are_let_in_after_a_restore(
     java_jars: Callable[[str], str], disk: Path, tmp_path: Path
 ) -> None:
-    jars, states = java_jars("zookeeper-3.9"), []
+    jars, states = java_jars("zookeeper-3.10"), []
     options = (*HEAP, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server=info")
     exact, restored = (ZooKeeper(jars, disk, options, f"dataDir={tmp_path / name}\n") for name in ("exact", "restored"))
     with contextlib.ExitStack() as clients:
@@ -290,5 +290,5 @@ def test_a_wrong_digest_would_be_noticed(exported: Exported, java_jars: Callable
         changed += part
         changed += struct.pack(">qi", zlib.adler32(changed), 1) + b"/"
     snapshot.write_bytes(changed)
-    with servers(java_jars("zookeeper-3.9"), tmp_path / "wrong", 1, disk, config=TTL) as (server,):
+    with servers(java_jars("zookeeper-3.10"), tmp_path / "wrong", 1, disk, config=TTL) as (server,):
         assert mismatches(server) == 1

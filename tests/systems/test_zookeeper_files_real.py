@@ -50,6 +50,7 @@ VERSIONS = {
     "3.6": ("-Dzookeeper.snapshot.compression.method=gz",),
     "3.8": ("-Dzookeeper.snapshot.compression.method=snappy",),
     "3.9": (),
+    "3.10": (),
 }
 ACLS = (
     OPEN_ACL_UNSAFE,
@@ -239,8 +240,8 @@ def test_a_member_with_its_log_elsewhere_and_its_ensemble_changed(
         f"dataDir={data}\ndataLogDir={logs}\nserver.1={LOOPBACK}:{ports[0]}:{ports[1]}\n"
         "initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n"
     )
-    with ZooKeeper(java_jars("zookeeper-3.9"), disk, OPTIONS, config) as server:
-        prepare(server.zk_host, "3.9", tmp_path)
+    with ZooKeeper(java_jars("zookeeper-3.10"), disk, OPTIONS, config) as server:
+        prepare(server.zk_host, "3.10", tmp_path)
         with client_of(server.zk_host) as client:
             joining = f"server.7={LOOPBACK}:{ports[2]}:{ports[3]}:observer;{ports[4]}"
             changed, _ = client.reconfig(joining=joining, leaving=None, new_members=None)

@@ -98,7 +98,7 @@ def test_what_cannot_be_had_is_told_with_how_to_get_it(
         assert systems == {}
     assert list(missing) == [name]
     assert f"NOT MEASURED: {name}: " in capsys.readouterr().err
-    assert "apt-get install" in missing[name]
+    assert "https://" in missing[name]
     with pytest.raises(Unavailable):
         module.describe()
 

@@ -8,6 +8,8 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 SOURCES = (".py", ".pyi", ".pyx", ".pxd", ".h", ".c", ".typed")
 
@@ -23,7 +25,17 @@ def test_the_source_distribution_holds_every_source(tmp_path: Path) -> None:
     assert not (sources | {"setup.py", "pyproject.toml", "README.md", "LICENSE"}) - found
 
 
+@pytest.mark.parametrize(("compiler", "why"), [("no-such-gcc", "No such file"), ("gcc -U__GNUC__ -D__GNUC__=15", "too old")])
+def test_a_compiler_that_will_not_do_is_named_at_once(compiler: str, why: str) -> None:
+    environment = os.environ | {"FASTZK_BUILD": "release", "CC": compiler}
+    command = [sys.executable, "setup.py", "--version"]
+    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "needs GCC 16" in done.stderr
+    assert why in done.stderr
+
+
 def test_setup_can_be_imported() -> None:
-    """Python 3.14 does so in each process that it starts for Cython."""
+    """Python does so in each process that it starts for Cython."""
     command = [sys.executable, "-c", "import runpy; runpy.run_path('setup.py', run_name='__mp_main__')"]
     subprocess.run(command, cwd=ROOT, env=os.environ | {"FASTZK_BUILD": "none"}, check=True, capture_output=True)

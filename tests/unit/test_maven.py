@@ -36,13 +36,13 @@ def pom(tmp_path: Path) -> Path:
 
 
 def test_no_java(programs: Path, pom: Path) -> None:
-    with pytest.raises(maven.Unavailable, match="java is not installed: `apt-get install"):
+    with pytest.raises(maven.Unavailable, match="java is not installed: it takes a JDK 25"):
         maven.classpath(pom)
 
 
 def test_no_maven(programs: Path, pom: Path) -> None:
     program(programs, "java")
-    with pytest.raises(maven.Unavailable, match="mvn is not installed: `apt-get install"):
+    with pytest.raises(maven.Unavailable, match="mvn is not installed: .* and Maven 3.10"):
         maven.classpath(pom)
 
 

@@ -20,7 +20,7 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -127,11 +127,9 @@ func each(count int, work func(int) error) error {
 	failed := make([]error, count)
 	var all sync.WaitGroup
 	for number := range count {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+		all.Go(func() {
 			failed[number] = work(number)
-		}()
+		})
 	}
 	all.Wait()
 	return errors.Join(failed...)
@@ -185,7 +183,7 @@ func measure(clients []*clientv3.Client, o *options, value string) (result, erro
 	if len(took) == 0 {
 		return result{}, errSilence
 	}
-	sort.Slice(took, func(a, b int) bool { return took[a] < took[b] })
+	slices.Sort(took)
 	at := func(share float64) float64 {
 		return float64(took[int(share*float64(len(took)-1))].Nanoseconds()) / 1000
 	}

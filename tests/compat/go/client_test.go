@@ -147,14 +147,12 @@ func TestASessionAndItsWatchesOutliveACutWire(t *testing.T) {
 	must(t, err)
 	// Each of these happens about when the wire is cut: heard over the old wire, or told again over the new one.
 	var busy sync.WaitGroup
-	busy.Add(1)
-	go func() {
-		defer busy.Done()
+	busy.Go(func() {
 		_, _ = other.Set(root+"/changed", []byte("x"), -1)
 		_ = other.Delete(root+"/gone", -1)
 		_, _ = other.Create(root+"/new", nil, 0, all)
 		_, _ = other.Create(root+"/parent/child", nil, 0, all)
-	}()
+	})
 	c.cut(t)
 	busy.Wait()
 	same(t, next(t, changed).Type, zk.EventNodeDataChanged)
@@ -204,9 +202,7 @@ func TestManyTakeALockInTurn(t *testing.T) {
 	var busy sync.WaitGroup
 	for range [4]int{} {
 		c := connect(t)
-		busy.Add(1)
-		go func() {
-			defer busy.Done()
+		busy.Go(func() {
 			lock := zk.NewLock(c.Conn, root+"/lock", all)
 			for range [5]int{} {
 				if err := lock.Lock(); err != nil {
@@ -225,7 +221,7 @@ func TestManyTakeALockInTurn(t *testing.T) {
 					return
 				}
 			}
-		}()
+		})
 	}
 	busy.Wait()
 	same(t, turns, 20)
@@ -303,17 +299,15 @@ func TestManyRequestsAtOnce(t *testing.T) {
 	root := place(t, c)
 	var busy sync.WaitGroup
 	for range [500]int{} {
-		busy.Add(1)
-		go func() {
-			defer busy.Done()
+		busy.Go(func() {
 			if _, err := c.Create(root+"/n-", nil, zk.FlagSequence, all); err != nil {
 				t.Error(err)
 			}
-		}()
+		})
 	}
 	busy.Wait()
 	names, _, err := c.Children(root)
 	must(t, err)
 	sort.Strings(names)
-	same(t, []interface{}{len(names), names[0], names[499]}, []interface{}{500, "n-0000000000", "n-0000000499"})
+	same(t, []any{len(names), names[0], names[499]}, []any{500, "n-0000000000", "n-0000000499"})
 }

@@ -41,7 +41,7 @@ type client struct {
 // silent drops what the library would log.
 type silent struct{}
 
-func (silent) Printf(string, ...interface{}) {}
+func (silent) Printf(string, ...any) {}
 
 // connect gives a client with a session; the test's end closes it.
 func connect(t *testing.T) *client {
@@ -132,7 +132,7 @@ func fails(t *testing.T, err, expected error) {
 	}
 }
 
-func same(t *testing.T, got, expected interface{}) {
+func same(t *testing.T, got, expected any) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(expected) {
 		t.Fatalf("expected %v, not %v", expected, got)

@@ -59,7 +59,7 @@ func follow(s *store) {
 
 // assign writes every slot's group, as a dashboard does that moves slots.
 func assign(s *store, group int) error {
-	for id := 0; id < slots; id++ {
+	for id := range slots {
 		text, err := json.Marshal(slot{id, group})
 		if err != nil {
 			return err
@@ -72,7 +72,7 @@ func assign(s *store, group int) error {
 }
 
 func check(s *store, group int) error {
-	for id := 0; id < slots; id++ {
+	for id := range slots {
 		text, err := s.read(slotPath(id))
 		if err != nil {
 			return fmt.Errorf("slot %d: %w", id, err)

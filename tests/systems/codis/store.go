@@ -28,7 +28,7 @@ type store struct {
 
 type silent struct{}
 
-func (silent) Printf(string, ...interface{}) {}
+func (silent) Printf(string, ...any) {}
 
 func open(servers []string, user, secret string) (*store, error) {
 	s := &store{servers: servers, user: user, secret: secret}

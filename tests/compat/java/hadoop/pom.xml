@@ -10,7 +10,7 @@
     <dependency>
       <groupId>org.apache.hadoop</groupId>
       <artifactId>hadoop-common</artifactId>
-      <version>3.4.1</version>
+      <version>3.5.0</version>
     </dependency>
   </dependencies>
 </project>
