@@ -12,7 +12,7 @@ from fastzk._core.apply.blocks import make_entry
 from support.model import Model, packed
 
 NODE_ID, OTHER_NODE_ID = 1, 2
-RULES_MAX = 5
+RULES_MAX = 6
 TIME_MS = 1_700_000_000_000
 SESSION_IDS = (0x0100000000000001, 0x0100000000000002, 0x02FFFFFFFFFFFFFF)
 CREATE, DELETE, SET_DATA, SET_ACL, SYNC, CHECK, MULTI, CREATE2, RECONFIG = 1, 2, 5, 7, 9, 13, 14, 15, 16

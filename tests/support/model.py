@@ -45,6 +45,7 @@ from support.model_operations import (
 from support.model_past import Past
 from support.model_room import EntryLike, Joined, Room, joined
 from support.model_rules import (
+    BAD_ARGUMENTS,
     PATH_SIZE_MAX,
     SUFFIX_SIZE_MAX,
     Id,
@@ -72,7 +73,7 @@ EPOCH, CREATE_SESSION, CLOSE_SESSION, ATTACH_SESSION, IDENTIFY, CONFIG, RECONFIG
 CLOCK, RULES, ROOM, PART, WHOLE = -18, -19, -20, -21, -22
 RULES_WITH_ADD = 5
 OK, SYSTEM_ERROR, RUNTIME_INCONSISTENCY, CONNECTION_LOSS, MARSHALLING_ERROR = 0, -1, -2, -4, -5
-UNIMPLEMENTED, BAD_ARGUMENTS = -6, -8
+UNIMPLEMENTED = -6
 NO_NODE, NO_AUTH, BAD_VERSION, NO_CHILDREN_FOR_EPHEMERALS, NODE_EXISTS = -101, -102, -103, -108, -110
 NOT_EMPTY, SESSION_EXPIRED, INVALID_ACL, SESSION_MOVED = -111, -112, -114, -118
 CREATED, DELETED, DATA_CHANGED, CHILDREN_CHANGED = 1, 2, 3, 4
@@ -401,6 +402,7 @@ class Model:
             expect(version, znode.version)
             return b"", []
         assert value is None or isinstance(value, bytes)
+        quota.check_text(path, value, self.rules)
         if len(value or b"") > len(znode.data or b""):
             self._grow(len(value or b"") - len(znode.data or b""))
         quota.judge(self.znodes, path, 0, len(value or b"") - len(znode.data or b""))
@@ -433,6 +435,7 @@ class Model:
         if parent.is_ephemeral():
             raise WriteError(NO_CHILDREN_FOR_EPHEMERALS)
         self._may_limit(path, who)
+        quota.check_text(path, asked.data, self.rules)
         self._grow(len(path) + len(asked.data or b""))
         quota.judge(self.znodes, path, 1, len(asked.data or b""))
         owner = session_id if asked.flags in (1, 3) else 0

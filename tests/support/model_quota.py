@@ -6,12 +6,13 @@ import re
 from collections.abc import Container, Mapping
 from typing import Protocol
 
-from support.model_rules import MARSHALLING_ERROR, WriteError
+from support.model_rules import BAD_ARGUMENTS, MARSHALLING_ERROR, WriteError
 
 QUOTA_EXCEEDED = -125
 HOME = b"/zookeeper/quota"
 LIMITS, STATS = b"/zookeeper_limits", b"/zookeeper_stats"
 LONG_MAX = (1 << 63) - 1
+RULES_WITH_CHECKED_TEXTS = 6
 
 
 class Track:
@@ -67,6 +68,18 @@ def limited_by(path: bytes) -> bytes | None:
     parent, slash, name = path.rpartition(b"/")
     is_quotas = (parent + slash).startswith(HOME + b"/") and slash + name in (LIMITS, STATS)
     return parent[len(HOME) :] or b"/" if is_quotas else None
+
+
+def check_text(path: bytes, data: bytes | None, rules: int) -> None:
+    """Raises WriteError(BadArguments) for what a quota's own znode does not take."""
+    if rules < RULES_WITH_CHECKED_TEXTS or limited_by(path) is None:
+        return
+    try:
+        keys = Track(data).values
+    except WriteError:
+        raise WriteError(BAD_ARGUMENTS) from None
+    if limited_by(path) == b"/" or b"" in keys:
+        raise WriteError(BAD_ARGUMENTS)
 
 
 class HasData(Protocol):

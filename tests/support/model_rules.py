@@ -6,7 +6,7 @@ import ipaddress
 import struct
 from collections import deque
 
-MARSHALLING_ERROR, BAD_VERSION, INVALID_ACL = -5, -103, -114
+MARSHALLING_ERROR, BAD_ARGUMENTS, BAD_VERSION, INVALID_ACL = -5, -8, -103, -114
 XID_COUNT = 1 << 31
 PATH_SIZE_MAX = 4096
 SUFFIX_SIZE_MAX = 11

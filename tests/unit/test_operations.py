@@ -13,6 +13,7 @@ from fastzk._core.apply.machine import Machine
 from fastzk._core.memory.arena import Arena
 from fastzk._core.tree.namespace import digest, format_tree
 from fastzk._core.tree.reads import answer
+from fastzk.defs import OpCode
 from support.items import CHANGE, RESULT, Item, parse_items
 from support.model import packed
 
@@ -418,6 +419,20 @@ def test_a_quota_is_judged_before_the_version_and_after_the_acl(story: Story) ->
     story.write(SET_DATA, set_data(LIMITS, b"garbage"))
     assert story.write(SET_DATA, set_data(b"/q/x", b"1")).err == -5
     assert story.write(DELETE, versioned(b"/q/x")).err == 0, "deletes are never refused"
+
+
+@pytest.mark.parametrize("text", [b"garbage", b"count=", b"count=x", b"=5", b",count=1", b"count=9223372036854775808", None])
+@pytest.mark.parametrize("path", [LIMITS, STATS])
+@pytest.mark.parametrize(("rules", "err"), [(5, 0), (6, -8)])
+def test_a_quota_takes_no_text_that_makes_no_sense(story: Story, rules: int, err: int, path: bytes, text: bytes | None) -> None:
+    story.own(OpCode.RULES, struct.pack("<I", rules))
+    quota(story, b"count=-1,bytes=-1=;byteHardLimit=8")
+    assert story.write(SET_DATA, set_data(path, text)).err == err
+    assert story.write(SET_DATA, set_data(path, b"")).err == 0
+    assert story.write(DELETE, versioned(path)).err == 0
+    assert story.write(CREATE, create(path, text)).err == err
+    assert story.write(CREATE, create(path.replace(b"/q/", b"/"), b"count=1")).err == err, "the root has none"
+    assert story.write(CREATE, create(path + b"2", text)).err == 0
 
 
 def test_a_quota_ends_with_its_limits(story: Story) -> None:

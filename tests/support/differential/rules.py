@@ -179,12 +179,11 @@ def _is_null_id(step: Step | None, where: str, oracle: Any, candidate: Any) -> b
 
 
 def _is_quota_in_multi(step: Step | None, where: str, oracle: Any, candidate: Any) -> bool:
-    """One of the two refuses for a quota, in the multi's body, what the other does; or its limits make no sense."""
+    """One of the two refuses for a quota, in the multi's body, what the other does."""
     if not isinstance(step, Request) or step.op != OpCode.MULTI:
         return False
     judged = tuple(ErrorCode.QUOTA_EXCEEDED in _errors(seen) for seen in (oracle, candidate))
-    is_unreadable = _errors(oracle) == [ErrorCode.MARSHALLING_ERROR] and ErrorCode.MARSHALLING_ERROR in _errors(candidate)[1:]
-    return judged in ((True, False), (False, True)) or is_unreadable
+    return judged in ((True, False), (False, True))
 
 
 def _is_quota_of_others(step: Step | None, where: str, oracle: Any, candidate: Any) -> bool:

@@ -39,7 +39,7 @@ from fastzk._core.codes cimport (
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_long
 from fastzk._core.memory.layout cimport buffer_append, buffer_be32, ref_t, znode_t
 from fastzk._core.tree.paths cimport PATH_SIZE_MAX, SUFFIX_SIZE_MAX, path_is_valid, path_last_slash
-from fastzk._core.tree.quota cimport quota_judge, quota_may_change
+from fastzk._core.tree.quota cimport quota_judge, quota_may_change, quota_may_hold
 from fastzk._core.tree.namespace cimport tree_find, tree_judge_create
 from fastzk._core.tree.znode cimport path_hash
 from fastzk._core.apply.late_entries cimport past_rules
@@ -121,6 +121,8 @@ cdef int create_judge(arena_t *a, operation_t *o, scratch_t *scratch, const call
                             &scratch.made_size, &scratch.made_hash)
     if err == ERR_OK and not quota_may_change(a, scratch.made, scratch.made_size, who):
         err = ERR_NO_AUTH
+    if err == ERR_OK and not quota_may_hold(a, scratch.made, scratch.made_size, o.data, o.data_size):
+        err = ERR_BAD_ARGUMENTS
     if err == ERR_OK and not room_is_left(a, <uint64_t>scratch.made_size + (0 if o.data is NULL else o.data_size), past_rules(a)):
         err = ERR_SYSTEM
     if err == ERR_OK and a.header.quota_count:

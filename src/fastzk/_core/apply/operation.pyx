@@ -43,7 +43,7 @@ from fastzk._core.apply.worker_messages cimport outbox_answer, outbox_of, outbox
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_long, jute_over
 from fastzk._core.memory.layout cimport FZ_ASSERT, NULL_DATA, buffer_be64, buffer_clear, znode_t
 from fastzk._core.tree.paths cimport path_is_valid, path_last_slash, path_parent_size
-from fastzk._core.tree.quota cimport quota_judge, quota_may_change
+from fastzk._core.tree.quota cimport quota_judge, quota_may_change, quota_may_hold
 from fastzk._core.apply.late_entries cimport past_rules
 from fastzk._core.memory.capacity cimport room_is_left
 from fastzk._core.tree.namespace cimport tree_find, tree_judge_delete, tree_set_acl, tree_stat
@@ -174,6 +174,8 @@ cdef int judge_set_data(arena_t *a, operation_t *o, scratch_t *scratch, const ca
     cdef int err = find_permitted(a, o, PERM_WRITE, who)
     if err:
         return err
+    if not quota_may_hold(a, o.path, <uint32_t>o.path_size, o.data, o.data_size):
+        return ERR_BAD_ARGUMENTS
     znode = <const znode_t *>arena_own(a, o.ref)
     before = 0 if znode.data_size == NULL_DATA else znode.data_size
     if o.data is not NULL and o.data_size > before and not room_is_left(a, o.data_size - before, past_rules(a)):

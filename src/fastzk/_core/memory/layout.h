@@ -265,8 +265,9 @@ static_assert(offsetof(entry_t, body) == 48, "an entry's body begins at 48");
  *   2  ACLs and remembered results count by their bytes where the arena's room is judged (capacity.pxd)
  *   3  an OPCODE_ROOM says how much the tree may count; a large write comes in parts; very many ephemerals of a session in steps
  *   4  no entry is judged otherwise; a node may write its log in segments of version 2 (node/engine/log_format.py)
- *   5  an OPCODE_ADD is done */
-#define RULES_KNOWN 5u
+ *   5  an OPCODE_ADD is done
+ *   6  limits and statistics of a quota that make no sense are not written */
+#define RULES_KNOWN 6u
 
 /* A block: one batch of entries, checksummed; the unit of the log, of replication and of apply. */
 typedef struct {

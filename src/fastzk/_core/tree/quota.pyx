@@ -14,7 +14,8 @@ than /zookeeper/quota reaches.  While header.quota_count is 0 there is no quota,
 Who sets or lifts a quota decides over the writes of others.  So limits and statistics are made, changed and deleted by who may
 ADMIN the znode that they are for, beside what their own ACLs ask; while it is not there, its nearest parent (quota_permits).
 
-Rule: statistics that are no StatsTrack are left alone; limits that are none refuse whatever they would have to judge.
+Rule: what is no StatsTrack is not written there.  Where it stands from before rules 6, or from an import, such statistics are left
+      alone, and such limits refuse whatever they would have to judge.
 Rule: a statistic must not fail for want of room: it may use the reserve."""
 
 from fastzk._core.tree.acl cimport acl_permits
@@ -34,6 +35,7 @@ cdef enum:
     STATS_SIZE = 16             # "/zookeeper_stats"
     KEYS_MAX = 16               # of a text; one with more is taken for none
     DIGITS_MAX = 20             # of an int64 with its sign
+    RULES_WITH_CHECKED_TEXTS = 6
 
 cdef const char *HOME = b"/zookeeper/quota"
 cdef const char *LIMITS = b"/zookeeper_limits"
@@ -97,6 +99,21 @@ cdef bint quota_permits(arena_t *a, const char *path, uint32_t size, const calle
         while path[end] != c"/":
             end -= 1
     return acl_permits(a, (<const znode_t *>arena_own(a, ref if ref else a.header.root)).acl, PERM_ADMIN, who)
+
+
+cdef bint quota_takes(arena_t *a, const char *path, uint32_t size, const char *data, int32_t data_size) noexcept nogil:
+    cdef track_t track
+    cdef uint32_t name_size = LIMITS_SIZE
+    if past_rules(a) < RULES_WITH_CHECKED_TEXTS:
+        return True
+    if ends_with(path, size, STATS, STATS_SIZE):
+        name_size = STATS_SIZE
+    elif not ends_with(path, size, LIMITS, LIMITS_SIZE):
+        return True
+    if size == HOME_SIZE + name_size or data is NULL:   # the root has no quota
+        return False
+    track.count = 0
+    return read_text(data, <uint32_t>data_size, &track) and (track.count == 0 or track.pairs[0].size != 0)  # each has a key
 
 
 cdef bint passes(int64_t there, int64_t more, int64_t hard, int64_t soft, uint64_t *soft_breaches) noexcept nogil:
