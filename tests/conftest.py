@@ -27,7 +27,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-# To explain a failure hypothesis traces each line; a time limit's signal that comes meanwhile is handled for ever by Python 3.11.
+# To explain a failure hypothesis traces each line, which can outlast the time limit of a test.
 settings.register_profile("untraced", phases=[phase for phase in Phase if phase is not Phase.explain])
 settings.load_profile("untraced")
 

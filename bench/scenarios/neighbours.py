@@ -173,7 +173,7 @@ def for_so_long(asked: bytes, count: int, seconds: float) -> Iterator[bytes]:
 def flooding(flood: Flood, host: Address) -> Iterator[None]:
     """Has a process do it meanwhile; it ends without a word.  Raises RuntimeError when it had ended before."""
     here, there = multiprocessing.Pipe()
-    process = multiprocessing.get_context("fork").Process(target=_flood, args=(flood, host, there))
+    process = multiprocessing.Process(target=_flood, args=(flood, host, there))
     process.start()
     there.close()
     try:

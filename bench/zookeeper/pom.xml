@@ -12,8 +12,6 @@
       <artifactId>zookeeper</artifactId>
       <version>3.10.0</version>
       <exclusions>
-        <!-- Megabytes for every platform, needed for TLS over Netty alone; Java has TLS of its own. -->
-        <exclusion><groupId>io.netty</groupId><artifactId>netty-tcnative-boringssl-static</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-core</artifactId></exclusion>
       </exclusions>

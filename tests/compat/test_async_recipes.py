@@ -469,7 +469,7 @@ def test_a_watch_goes_on_when_its_function_awaits_what_was_cancelled(tell: Tell)
 
 
 def test_a_watch_goes_on_when_a_group_of_tasks_fails_in_its_function(tell: Tell) -> None:
-    """Python 3.11 leaves the task counted as cancelled."""
+    """The group cancels the task that it stands in, which is not the end of the watch."""
 
     async def story(client: AsyncClient) -> None:
         reported: asyncio.Queue[BaseException] = asyncio.Queue()

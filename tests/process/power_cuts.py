@@ -131,12 +131,12 @@ def write_log(directory: Path, seed: int, acknowledged: Connection) -> None:
 
 def cut_log(volume: Volume, cuts: int) -> None:
     """The log alone, which takes one block for full load, however slow the machine is."""
-    directory, forking = volume.root / "log", multiprocessing.get_context("fork")
+    directory = volume.root / "log"
     directory.mkdir()
     run("sync", "-f", str(directory))
     for seed in range(cuts):
-        ours, theirs = forking.Pipe(duplex=False)
-        writer = forking.Process(target=write_log, args=(directory, seed, theirs))
+        ours, theirs = multiprocessing.Pipe(duplex=False)
+        writer = multiprocessing.Process(target=write_log, args=(directory, seed, theirs))
         writer.start()
         theirs.close()
         indexes = [ours.recv() for _ in range(Random(seed).randint(1, 30))]

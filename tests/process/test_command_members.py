@@ -154,5 +154,6 @@ def test_status_warns_that_nobody_names_the_members_only_if_that_is_so_in_the_en
             with closed.accept()[0] as caller:
                 word = caller.recv(4)
     with ensemble, waiting:
-        assert waiting.communicate(timeout=50)[1] == b""
+        (said,) = waiting.communicate(timeout=50)[1].splitlines()
+        assert said.startswith(b"fastzk: at the native port of a node that stands alone")
         assert waiting.returncode == 0

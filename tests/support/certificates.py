@@ -1,7 +1,7 @@
 """Real certificates for tests, made by the openssl command: an authority, and certificates that it has signed.
 
 Rules: elliptic curves, since a key of RSA takes a tenth of a second and tests make many; and all that RFC 5280 asks for, since
-Python's clients believe nobody else since 3.13."""
+Python's clients believe nobody else."""
 
 import shutil
 import subprocess

@@ -178,7 +178,7 @@ class Machines:
             program = self.file(number, f"usr/local/bin/{name}")
             program.write_text(text)
             program.chmod(0o755)
-        for program in (Path(sys.executable), Path(sys.executable).resolve()):
+        for program in (Path(sys.executable), Path(sys.base_prefix), Path(sys.executable).resolve()):  # each may be a link
             for parent in program.parents:
                 inside = self.file(number, str(parent))
                 inside.chmod(inside.stat().st_mode | 0o055)

@@ -116,7 +116,7 @@ gc.collect()
 
 
 def test_an_arena_on_a_view_may_be_garbage() -> None:
-    """Python before 3.12.7 crashes when it collects a memoryview whose buffer is still lent (gh-77894)."""
+    """The collector must not take a memoryview whose buffer is still lent (gh-77894)."""
     ended = subprocess.run([sys.executable, "-c", IN_A_CYCLE], capture_output=True, timeout=60, check=False)
     assert (ended.returncode, ended.stderr) == (0, b"")
 

@@ -57,7 +57,6 @@ class Inside:
         self.socket = site.bench.call(site.bench.tls)
         self.socket.setblocking(False)
         context = ssl.create_default_context(cafile=str(site.files.authorities))
-        context.options &= ~ssl.OP_IGNORE_UNEXPECTED_EOF  # on in the first Pythons 3.11: a cut would look like an end in order
         if files is not None:
             context.load_cert_chain(files.certificate, files.key)
         self._cut = cut

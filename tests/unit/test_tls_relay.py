@@ -183,7 +183,7 @@ def test_a_server_s_certificate_can_be_called_back(server: Server, tmp_path: Pat
 
 
 def test_a_server_that_was_killed_is_not_taken_for_one_without_tls() -> None:
-    error = ssl.SSLError(ssl.SSL_ERROR_SYSCALL, "unexpected eof while reading")  # as Python 3.14 gives it after a broken pipe
+    error = ssl.SSLError(ssl.SSL_ERROR_SYSCALL, "unexpected eof while reading")  # as Python gives it after a broken pipe
     error.reason = "UNEXPECTED_EOF_WHILE_READING"
     assert not Tls.is_refused(error)
     assert Tls().explain(error) == "ended the connection instead of speaking TLS"

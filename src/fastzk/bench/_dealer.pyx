@@ -64,7 +64,7 @@ cdef class Dealers:
     def __cinit__(self, list sockets not None, bytes frame not None, uint32_t window, uint32_t batch,
                   uint64_t[::1] samples not None):
         """`frame` is a whole request, whose xid is filled in; `samples` takes the latencies.  Raises ValueError."""
-        if not 0 < len(sockets) <= SOCKETS_MAX or not 0 < batch <= window or len(frame) < 12:
+        if not 0 < len(sockets) <= <int>SOCKETS_MAX or not 0 < batch <= window or len(frame) < 12:
             raise ValueError(f"{len(sockets)} sockets, window {window}, batch {batch}, {len(frame)} bytes")
         self._sockets, self._frame = sockets, frame
         self.frame = PyBytes_AS_STRING(frame)
@@ -217,7 +217,7 @@ cdef class Dealers:
         if at == end:
             return EPROTO           # a goodbye
         while at < end:
-            size = load_be32(at) if end - at >= FRAME_MIN else 0
+            size = load_be32(at) if end - at >= <int>FRAME_MIN else 0
             if size < FRAME_MIN - 4 or size > <size_t>(end - at) - 4 or lane.heard == lane.sent:
                 return EPROTO
             zxid = load_be64(at + 8)

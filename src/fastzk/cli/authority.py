@@ -1,7 +1,7 @@
 """An authority of X.509 and what it signs for nodes and clients.  The library `cryptography` makes and reads all of it.
 
 Rules: keys are of P-256 unless RSA is asked for, and stored as PKCS #8, which Java, OpenSSL and Python read alike.  A certificate
-has all that RFC 5280 asks for, since Python's clients believe no other from 3.13 on, and never outlives its signer's."""
+has all that RFC 5280 asks for, since Python's clients believe no other, and never outlives its signer's."""
 
 import ipaddress
 import re

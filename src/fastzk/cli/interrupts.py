@@ -15,7 +15,7 @@ from types import FrameType
 from typing import NoReturn
 
 AGAIN_S = 0.02
-# Not at once: Python 3.11 may call a handler with the exception of the one before still set, and then raises SystemError.
+# Not at once: a handler that is called with the exception of the one before still set ends in a SystemError.
 WAKE_S = 0.2
 INTERRUPTED = 130  # the exit code, as shells have it
 _WAKING = signal.SIGURG  # harmless without a handler; and Python runs those of lower numbers first

@@ -96,9 +96,6 @@ class Driver:
         self._told: list[tuple[int, str]] = []  # for the log, with its level
         self._refusals: set[str] = set()  # that it has had since the last change of the state
         self._thread = threading.Thread(target=self._run, name="fastzk-io", daemon=True)
-        # Held until that is done: after a Ctrl-C in join(), Python 3.11 takes a thread for ended.
-        self._running = threading.Lock()
-        self._running.acquire()
 
     # ---- callers' side
 
@@ -128,8 +125,6 @@ class Driver:
         A callback that does not come back is waited for, for so long (None: without end); not when it is the caller."""
         self.is_stopping = True
         self.lane.wake_own()
-        with self._running:
-            pass
         self._thread.join()
         self.callbacks.stop(callbacks_timeout_s)
         atexit.unregister(self._at_exit)
@@ -157,10 +152,7 @@ class Driver:
             while self._session.phase is not Phase.OVER:
                 is_busy = self._turn(is_busy)
         finally:
-            try:
-                self._finish()
-            finally:
-                self._running.release()
+            self._finish()
 
     def _turn(self, is_busy: bool) -> bool:
         """Tells whether there is more to do at once."""

@@ -24,7 +24,7 @@ _ALERTS = {
     "CERTIFICATE_UNKNOWN": "refuses this client's certificate",
     "UNSUPPORTED_CERTIFICATE": "refuses this client's certificate: it is not one for clients",
 }
-# A server has closed, as one that is restarted does.  The first Pythons 3.11, Debian 12's too, say the second for both (gh-95494).
+# A server has closed, as one that is restarted does: without a word, or in order.
 _ENDED = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 # What OpenSSL's check of a certificate finds when nobody known has signed it.
 _UNKNOWN_SIGNER = (2, 18, 19, 20, 21)

@@ -36,7 +36,6 @@ class Interruption:
 
     def close(self) -> None:
         """Nothing is raised from here on; until then it may be, here, too."""
-        # One that was sent is raised when the lock is left, at the latest.  To take it back would leave Python 3.11 looking for it
-        # for ever, and under a debugger or profiler doing nothing else.
+        # One that was sent is raised when the lock is left, at the latest.
         with self._lock:
             self._is_open = False

@@ -46,7 +46,7 @@ cdef uint64_t SESSION_BUCKETS_MAX = <uint64_t>1 << 20
 FZ_ASSERT(sizeof(arena_header_t) <= PAGE)
 
 
-@cython.no_gc   # the region must outlive its lent buffer: Python before 3.12.7 crashes if it collects such a memoryview first
+@cython.no_gc   # the region must outlive its lent buffer, in a cycle of garbage too
 cdef class Arena:
     """One memory region as an arena.  Made by `Arena.create` or `Arena.open`; keeps the region's buffer until it goes."""
 

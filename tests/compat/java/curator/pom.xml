@@ -14,7 +14,6 @@
       <artifactId>zookeeper</artifactId>
       <version>3.10.0</version>
       <exclusions>
-        <exclusion><groupId>io.netty</groupId><artifactId>netty-tcnative-boringssl-static</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-core</artifactId></exclusion>
       </exclusions>

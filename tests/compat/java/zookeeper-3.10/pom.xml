@@ -12,8 +12,6 @@
       <artifactId>zookeeper</artifactId>
       <version>3.10.0</version>
       <exclusions>
-        <!-- Megabytes for every platform, needed for TLS over Netty alone; Java has TLS of its own. -->
-        <exclusion><groupId>io.netty</groupId><artifactId>netty-tcnative-boringssl-static</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId></exclusion>
         <exclusion><groupId>ch.qos.logback</groupId><artifactId>logback-core</artifactId></exclusion>
       </exclusions>
@@ -22,6 +20,9 @@
     <dependency><groupId>commons-cli</groupId><artifactId>commons-cli</artifactId><version>1.11.0</version></dependency>
     <dependency><groupId>io.dropwizard.metrics</groupId><artifactId>metrics-core</artifactId><version>4.2.40</version></dependency>
     <dependency><groupId>org.xerial.snappy</groupId><artifactId>snappy-java</artifactId><version>1.1.10.13</version></dependency>
+    <!-- And these, for TLS, "optional". -->
+    <dependency><groupId>io.netty</groupId><artifactId>netty-handler</artifactId><version>4.2.22.Final</version></dependency>
+    <dependency><groupId>io.netty</groupId><artifactId>netty-transport-native-epoll</artifactId><version>4.2.22.Final</version></dependency>
     <!-- Logs to standard error; -Dorg.slf4j.simpleLogger.defaultLogLevel=off keeps it silent. -->
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.20</version></dependency>
   </dependencies>
