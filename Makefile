@@ -57,7 +57,8 @@ help:
 	@echo 'make clean      all of it away again'
 
 $(VENV)/.deps: requirements/dev.txt
-	$(PYTHON) -m venv $(VENV)
+	@$(PYTHON) -c 'import sys; sys.version_info >= (3, 15) or sys.exit("$(PYTHON) is too old: `make PYTHON=PATH` names a Python 3.15")'
+	$(PYTHON) -m venv --clear $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile --requirement requirements/dev.txt
 	@touch $@
 
