@@ -6,6 +6,7 @@ Without Node, or where npm or the compiler cannot, the tests are skipped and say
 
 import hashlib
 import os
+import shlex
 import shutil
 import subprocess
 from pathlib import Path
@@ -37,7 +38,7 @@ def scripts() -> Path:
         prefix = Path(shutil.which("node") or "/usr/bin/node").resolve().parents[1]
         headers = {"npm_config_nodedir": str(prefix)} if (prefix / "include" / "node" / "node.h").exists() else {}
         command = ["npm", "ci", "--no-audit", "--no-fund", "--foreground-scripts"]
-        environment = {**os.environ, **headers}
+        environment = {**os.environ, **headers, "CXXFLAGS": f"-include {shlex.quote(str(SCRIPTS / 'addon.h'))}"}
         done = subprocess.run(
             command, cwd=home, env=environment, capture_output=True, text=True, timeout=INSTALL_S_MAX, check=False
         )
@@ -71,7 +72,7 @@ def test_node_zookeeper_client(scripts: Path, hosts: str) -> None:
 def test_the_addon_zookeeper(scripts: Path, hosts: str) -> None:
     if not (scripts / "node_modules" / "zookeeper").exists():
         pytest.skip(
-            "the addon `zookeeper` could not be compiled: it wants a C++ compiler, make, Python and Node's headers"
-            f" (apt-get install build-essential python3 libnode-dev); {scripts / 'npm.log'} tells what was missing"
+            "the addon `zookeeper` could not be compiled: it wants a C++ compiler, make, Python and Node's headers;"
+            f" {scripts / 'npm.log'} tells what was missing"
         )
     run(scripts, "native.test.js", hosts)

@@ -257,6 +257,7 @@ def test_servers_that_speak_tls_among_themselves_are_followed(java_jars: Callabl
     fastzk(tmp_path, "cert", "ca", "--dir", str(tmp_path))
     fastzk(tmp_path, "cert", "node", "127.0.0.1", "localhost", "--dir", str(tmp_path))
     fastzk(tmp_path, "cert", "client", "guest", "--dir", str(tmp_path))
+    fastzk(tmp_path, "cert", "node", "admin", "127.0.0.1", "--dir", str(tmp_path))
     (tmp_path / "server.pem").write_text("".join((tmp_path / f"node.127.0.0.1.{each}").read_text() for each in ("key", "crt")))
     config = f"""sslQuorum=true
 ssl.quorum.keyStore.location={tmp_path}/server.pem
@@ -265,10 +266,12 @@ ssl.quorum.trustStore.type=PEM
 """
     with ZooKeeperEnsemble(java_jars("zookeeper-3.10"), disk, config=config) as zookeeper:
         words = ("--connect-timeout", "3", "--tls-ca", f"{tmp_path}/ca.crt")
-        me = ("--tls-cert", f"{tmp_path}/client.guest.crt", "--tls-key", f"{tmp_path}/client.guest.key")
+        me = ("--tls-cert", f"{tmp_path}/node.admin.crt", "--tls-key", f"{tmp_path}/node.admin.key")
+        of_no_host = ("--tls-cert", f"{tmp_path}/client.guest.crt", "--tls-key", f"{tmp_path}/client.guest.key")
         said = fastzk(tmp_path, "-o", "json", *words, *me, "compare", "--once", zookeeper.members).stdout.splitlines()[-1]
         assert json.loads(said)["is_level"]
-        refused = fastzk(tmp_path, *words, "compare", "--once", zookeeper.members, code=69).stderr
-        assert "refuses this client's certificate" in refused
+        for shown in ((), of_no_host):
+            refused = fastzk(tmp_path, *words, *shown, "compare", "--once", zookeeper.members, code=69).stderr
+            assert "refuses this client's certificate" in refused
         refused = fastzk(tmp_path, "--connect-timeout", "3", "compare", "--once", zookeeper.members, code=69).stderr
         assert "has closed the connection" in refused
