@@ -174,17 +174,19 @@ room: build
 # A commit.
 FORMER ?= 5bc7fca
 FORMER_DIRECTORY = build/former/$(FORMER)
+# The one that its pinned libraries were built for: a commit without .python-version is older than Python 3.15.
+FORMER_PYTHON ?= $$(test -f $(FORMER_DIRECTORY)/.python-version && echo $(PYTHON) || echo python3.11)
 
 $(FORMER_DIRECTORY)/Makefile:
 	mkdir -p $(@D)
 	git archive $(FORMER) | tar -x -m -C $(@D)
 
 upgrade: build $(FORMER_DIRECTORY)/Makefile
-	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(PYTHON)
+	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(FORMER_PYTHON)
 	FASTZK_FORMER_NODE=$(FORMER_DIRECTORY)/$(BIN)/fastzk-node $(BIN)/python -m pytest -q tests/process/test_upgrade.py
 
 bench-former: build $(FORMER_DIRECTORY)/Makefile
-	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(PYTHON)
+	$(MAKE) -C $(FORMER_DIRECTORY) build PYTHON=$(FORMER_PYTHON)
 	$(BIN)/python bench/versus_former.py $(FORMER_DIRECTORY)/$(BIN)/fastzk-node
 
 # SCALE=0.05 is a smoke test; SCENARIOS=failover,idle; REPORT_OPTIONS='--minutes 30' ends it then: the next call goes on from there.

@@ -270,8 +270,8 @@ ssl.quorum.trustStore.type=PEM
         of_no_host = ("--tls-cert", f"{tmp_path}/client.guest.crt", "--tls-key", f"{tmp_path}/client.guest.key")
         said = fastzk(tmp_path, "-o", "json", *words, *me, "compare", "--once", zookeeper.members).stdout.splitlines()[-1]
         assert json.loads(said)["is_level"]
-        for shown in ((), of_no_host):
+        for shown, why in (((), "has no certificate"), (of_no_host, "refuses this client's certificate")):
             refused = fastzk(tmp_path, *words, *shown, "compare", "--once", zookeeper.members, code=69).stderr
-            assert "refuses this client's certificate" in refused
+            assert why in refused
         refused = fastzk(tmp_path, "--connect-timeout", "3", "compare", "--once", zookeeper.members, code=69).stderr
         assert "has closed the connection" in refused
