@@ -137,9 +137,7 @@ ALLOWED: dict[str, tuple[Step, str, object, object]] = {
     "setWatches with a null path": (
         Request(0, OpCode.SET_WATCHES, 1, b""), "answer", (("event", -1, 0, 2, 3, "/t"), *reply(-5)), reply(-5),
     ),
-    "setWatches of closed znodes": (
-        Request(0, OpCode.SET_WATCHES, 1, b""), "answer", (("event", -1, 0, 3, 3, "/t"), *reply(0)), reply(0),
-    ),
+    "setWatches of closed znodes": (Request(0, OpCode.SET_WATCHES, 1, b""), "closed znode", reply(-121), reply(0)),
     "multiRead with a null path": (Request(0, OpCode.MULTI_READ, 1, b""), "answer", reply(-5, []), reply(-5)),
     "watch on a null path": (Request(0, OpCode.CHECK_WATCHES, 1, NULL), "answer", reply(-121), reply(-5)),
     "addresses in ACLs": (

@@ -139,6 +139,10 @@ class Duel:
             return Difference(number, step, "answer", *seen)
         if not self._is_self_check and rules.is_parting(step, seen[0]):
             return Difference(number, step, rules.STATE, *seen)
+        for check, read in rules.looks_at_watches(step, seen[0]):
+            if (found := self._step(number, check, views)) is not None:
+                is_closed = self._step(number, read, views) is None and rules.is_refused(self.exchanges[-1].seen[0])
+                return found._replace(step=step, where=rules.CLOSED) if is_closed else found
         if isinstance(step, Drop | Connect) or not (watchers and _may_change(step, answers[0])):
             return None
         return self._barrier(number, step, sorted(watchers - ({step.slot} if isinstance(step, Resume) else set())), views)

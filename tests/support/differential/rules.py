@@ -8,10 +8,10 @@ How it works: what a rule allows ends the conversation, since the two servers ar
 
 import re
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from fastzk.defs import EventType, OpCode
+from fastzk.defs import OpCode, WatcherType
 from fastzk.errors import ErrorCode
 from fastzk.wire import jute
 from support.differential.steps import Burst, Request, Resume, Step
@@ -19,6 +19,7 @@ from support.differential.steps import Burst, Request, Resume, Step
 UNKNOWN_OP = 99
 _SET_WATCHES = (OpCode.SET_WATCHES, OpCode.SET_WATCHES2)
 STATE = "state"  # where the same answers leave two servers in different states
+CLOSED = "closed znode"  # where they have different watches at one that the client may not read
 
 _IP = rb"\x00\x00\x00\x02ip\x00\x00\x00."  # the scheme of an identity, and the size of the string behind it
 # A number with a sign or with zeros in front; an IPv6 address that ends as an IPv4 address does.
@@ -64,6 +65,26 @@ def is_parting(step: Step, oracle: Any) -> bool:
     )
 
 
+def looks_at_watches(step: Step, oracle: Any) -> Iterator[tuple[Request, Request]]:
+    """For each watch of one event that a setWatches has named: requests that ask whether it is armed, and for its znode."""
+    if not isinstance(step, Request) or step.op not in _SET_WATCHES or _errors(oracle) != [ErrorCode.OK]:
+        return
+    at = 0
+    for kind in (WatcherType.DATA, WatcherType.DATA, WatcherType.CHILDREN):
+        count, at = jute.INT.decode(step.body, at)
+        for _ in range(count):
+            path, at = jute.BUFFER.decode(step.body, at)
+            if path is not None and path.decode(errors="replace").encode() == path:  # to ZooKeeper other texts are all alike
+                named = jute.BUFFER.encode(path)
+                check = Request(step.slot, OpCode.CHECK_WATCHES, 1, named + jute.INT.encode(kind))
+                yield check, Request(step.slot, OpCode.GET_DATA, 1, named + b"\0")
+
+
+def is_refused(seen: Any) -> bool:
+    """True for the answer NoAuth."""
+    return _errors(seen) == [ErrorCode.NO_AUTH]
+
+
 def _is_whole(body: bytes, vectors: int) -> bool:
     """True when the vectors of paths are all there, null or not: what is cut short, ZooKeeper does not even begin with."""
     at = 0
@@ -105,14 +126,12 @@ def _is_half_read(step: Step | None, where: str, oracle: Any, candidate: Any) ->
 
 
 def _is_closed(step: Step | None, where: str, oracle: Any, candidate: Any) -> bool:
-    """ZooKeeper tells of changes of znodes that are there; fastzk leaves some of them out, and nothing else."""
-    if not isinstance(step, Request) or step.op not in _SET_WATCHES:
-        return False
-    left_out = [one for one in oracle if one not in candidate]
+    """Neither tells of the change of a znode that may not be read; fastzk has armed the watch, and ZooKeeper has not."""
     return (
-        bool(left_out)
-        and all(one[0] == "event" and EventType(one[3]) is not EventType.DELETED for one in left_out)
-        and tuple(one for one in oracle if one not in left_out) == tuple(candidate)
+        isinstance(step, Request)
+        and step.op in _SET_WATCHES
+        and where == CLOSED
+        and (_errors(oracle), _errors(candidate)) == ([ErrorCode.NO_WATCHER], [ErrorCode.OK])
     )
 
 
@@ -236,7 +255,7 @@ RULES = (
     Rule("text that is not UTF-8", "a name is what its client says it is; ZooKeeper has Java's text in between", _never),
     Rule("session of a stranger", "whoever guesses a session's id could end its connection again and again", _is_stranger),
     Rule("setWatches with a null path", "a request is done or refused, not half of each; no client sends it", _is_half_read),
-    Rule("setWatches of closed znodes", "whoever names a path would learn when it was changed last", _is_closed),
+    Rule("setWatches of closed znodes", "whether a watch is armed would tell whether the znode has changed", _is_closed),
     Rule("multiRead with a null path", "an error has no body, as everywhere else", _is_half_answered),
     Rule("watch on a null path", "no znode has that path; every other operation refuses it", _is_null_path),
     Rule("addresses in ACLs", "010.0.0.1 is 10.0.0.1 to Java and 8.0.0.1 to others; ::ffff:1.2.3.4 is a usual form", _is_address),
