@@ -18,11 +18,15 @@ import os
 import platform
 import shlex
 import subprocess
+import sys
 import sysconfig
 from pathlib import Path
 
 from Cython.Build import cythonize
 from setuptools import Extension, setup
+
+if sys.version_info < (3, 15):  # noqa: UP036  (pip looks at requires-python only when Cython is through)
+    raise SystemExit(f"fastzk needs Python 3.15; {sys.executable} is {platform.python_version()}")
 
 SOURCE = Path("src")
 TESTS = Path("tests")

@@ -35,6 +35,14 @@ def test_a_compiler_that_will_not_do_is_named_at_once(compiler: str, why: str) -
     assert why in done.stderr
 
 
+def test_a_python_that_is_too_old_is_named_at_once() -> None:
+    """pip looks at requires-python only when Cython is through."""
+    program = "import runpy, sys; sys.version_info = (3, 14, 0); runpy.run_path('setup.py')"
+    done = subprocess.run([sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "fastzk needs Python 3.15" in done.stderr
+
+
 def test_setup_can_be_imported() -> None:
     """Python does so in each process that it starts for Cython."""
     command = [sys.executable, "-c", "import runpy; runpy.run_path('setup.py', run_name='__mp_main__')"]
