@@ -2,6 +2,7 @@
 Method: a real worker; forks, exits and many lives of one client, with threads and descriptors counted."""
 
 import gc
+import multiprocessing
 import os
 import subprocess
 import sys
@@ -43,6 +44,11 @@ def test_a_forked_process_is_told_to_make_its_own(engine: TinyEngine) -> None:
                 os._exit(status)
         assert os.waitpid(pid, 0)[1] == 0
         assert client.get("/a")[0] == b"", "the parent's goes on"
+
+
+def test_one_that_is_handed_to_another_process_says_what_to_do(engine: TinyEngine) -> None:
+    with Client(engine.native_host) as client, pytest.raises(TypeError, match="hand it the hosts, and make one there"):
+        multiprocessing.Process(target=print, args=(client,)).start()
 
 
 def test_many_lives_leave_nothing_behind(engine: TinyEngine) -> None:

@@ -22,7 +22,7 @@ import time
 from _queue import SimpleQueue  # gevent puts one for greenlets in the place of queue's
 from collections.abc import Callable
 from types import CoroutineType
-from typing import Any
+from typing import Any, NoReturn
 
 import zmq
 
@@ -96,6 +96,9 @@ class Driver:
         self._told: list[tuple[int, str]] = []  # for the log, with its level
         self._refusals: set[str] = set()  # that it has had since the last change of the state
         self._thread = threading.Thread(target=self._run, name="fastzk-io", daemon=True)
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a client cannot be pickled, as for another process: hand it the hosts, and make one there")
 
     # ---- callers' side
 
