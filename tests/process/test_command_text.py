@@ -24,7 +24,7 @@ from fastzk.cli.texts import text_of_acl
 from fastzk.client.results import AsyncResult
 from fastzk.data import ACL, Id, ZnodeStat, make_digest_acl
 from fastzk.errors import NoAuthError
-from fastzk.testing.ensemble import Ensemble, free_ports
+from fastzk.testing.ensemble import Ensemble, free_ports, wait_for
 from support.command import PROGRAM, environment, fastzk
 
 pytestmark = pytest.mark.process
@@ -33,9 +33,14 @@ Do = Callable[..., str]
 
 
 @pytest.fixture(scope="module")
-def hosts(disk: Path) -> Iterator[str]:
+def nodes(disk: Path) -> Iterator[Ensemble]:
     with Ensemble(1, disk) as nodes:
-        yield nodes.native_hosts
+        yield nodes
+
+
+@pytest.fixture(scope="module")
+def hosts(nodes: Ensemble) -> str:
+    return nodes.native_hosts
 
 
 @pytest.fixture
@@ -301,6 +306,15 @@ def test_a_backup_comes_back_whatever_its_acls_name(client: Client, do: Do, tmp_
     client.create("/other")
     do(f"setAcl /other '{do('getAcl /app').strip()}'")
     assert client.get_acls("/other")[0] == acl
+
+
+def test_who_writes_nonsense_into_a_quota_is_told_its_form(nodes: Ensemble, do: Do) -> None:
+    wait_for(lambda: "hold from now on" in nodes.node(1).log_path.read_text(), 20, "the newest rules")
+    do("create /app")
+    do("setquota /app -N 10")
+    assert "as in count=10,bytes=1000" in do("set /zookeeper/quota/app/zookeeper_limits count=abc", code=1)
+    do("delquota /app")
+    do("delete /app")
 
 
 def test_an_import_opens_nothing_that_is_closed(hosts: str, client: Client, do: Do, tmp_path: Path) -> None:

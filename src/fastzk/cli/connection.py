@@ -213,6 +213,8 @@ def told(error: FastzkError, place: Place) -> str:
             return where
         case BadArgumentsError() if where and not where.startswith("/"):
             return where
+        case BadArgumentsError() if re.fullmatch("/zookeeper/quota/.+/zookeeper_(limits|stats)", where):
+            return f"{where} takes only names with whole numbers, as in count=10,bytes=1000; `setquota` writes them"
         case NoNodeError() if where == "/" and (chroot := place.hosts()[1]):
             return f"there is no znode {chroot}, which {servers} makes the root"
         case NoNodeError():
