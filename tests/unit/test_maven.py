@@ -42,7 +42,7 @@ def test_no_java(programs: Path, pom: Path) -> None:
 
 def test_no_maven(programs: Path, pom: Path) -> None:
     program(programs, "java")
-    with pytest.raises(maven.Unavailable, match="mvn is not installed: .* and Maven 3.10"):
+    with pytest.raises(maven.Unavailable, match=r"mvn is not installed: .* and Maven 3\.10"):
         maven.classpath(pom)
 
 

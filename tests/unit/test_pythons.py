@@ -1,6 +1,6 @@
 """Goal: fastzk runs on the Pythons of uv and conda, which lack what the C library of 2012 lacked that they were built with.
 
-Method: no file names any of it.  The list is what CPython 3.15 of conda-forge lacks, or ones before it, beside one built on a new system."""
+Method: no file names any of it.  The list is what the CPythons of conda-forge lack beside one built on a new system."""
 
 import ast
 from pathlib import Path
