@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from hypothesis import Phase, settings
+from hypothesis import Phase, given, settings
+from hypothesis import strategies as st
 
 from fastzk.testing.ensemble import Ensemble, file_system_of
 from support import maven
@@ -107,6 +108,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def pytest_collection_finish() -> None:
+    # At its first use hypothesis may ask the collector who holds its generator, and the collector does not look at what is frozen.
+    given(st.none())(lambda nothing: None)()
     gc.freeze()  # thousands of tests and their modules: each full collection in a test would go through them
 
 
