@@ -42,7 +42,8 @@ GCC_MIN = 16
 IS_GCC_ON_X86 = platform.machine() == "x86_64" and "gcc" in COMPILER
 COPIES = ["-mstringop-strategy=libcall"] if IS_GCC_ON_X86 else []
 FLAGS = {
-    "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition", *COPIES],
+    # Python's own flags keep frame pointers, for a fiftieth more instructions; tools/profile.sh finds its stacks without them.
+    "release": ["-O3", "-g1", "-fno-plt", "-fno-semantic-interposition", "-fomit-frame-pointer", *COPIES],
     "debug": ["-Og", "-g3", "-DFZ_DEBUG=1"],
     "none": [],
     "asan": ["-O1", "-g3", "-DFZ_DEBUG=1", "-fsanitize=address,undefined", "-fno-omit-frame-pointer"],
