@@ -59,8 +59,8 @@ REASONS = {
     ),
     "memory": (
         "A znode with a path of 20 characters and 100 bytes of data takes 226 bytes of the arena: 112 for itself, 104 for its "
-        "data, the rest is the index and its place among the children. What is above that is the process, some 29 MB, a part of which "
-        "is code that it shares with others. Next: fewer modules in an engine."
+        "data, the rest is the index and its place among the children. What is above that is the process, some 29 MB, a part "
+        "of which is code that it shares with others. Next: fewer modules in an engine."
     ),
     "large tree": (
         "A tree of gigabytes fits no cache: a read waits for memory for the index, the znode and its data, each on a page that "
