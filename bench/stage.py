@@ -8,6 +8,7 @@ Rule: scale 1 is the real thing, 0.05 a smoke test of seconds; `scaled` never gi
 
 import argparse
 import math
+import re
 import signal
 import sys
 import time
@@ -101,6 +102,21 @@ def memory(pids: Iterable[int], what: str) -> int:
         lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
         total += next(int(line.split()[1]) for line in lines if line.startswith(f"{what}:")) << 10
     return total
+
+
+def own_memory(pids: Sequence[int]) -> int:
+    """As Pss, but of files each mapping counts whole, where most of it is resident.  Raises OSError when a process is gone.
+
+    Pss is less for each other process that runs the same code, as the one that measures does."""
+    resident: dict[tuple[str, ...], int] = {}
+    for pid in pids:
+        for mapping in re.split(r"\n(?=[0-9a-f]+-[0-9a-f]+ )", Path(f"/proc/{pid}/smaps").read_text()):
+            head, *lines = (line.split() for line in mapping.splitlines())
+            if head[5:] and head[5].startswith("/") and not head[5].startswith(("/memfd:", "/dev/zero")):
+                kib = {words[0]: int(words[1]) for words in lines if words[-1] == "kB"}
+                piece = tuple(head[1:5])  # permissions, offset, device, inode
+                resident[piece] = max(resident.get(piece, 0), (kib["Rss:"] - kib["Anonymous:"]) << 10)
+    return memory(pids, "Pss_Anon") + memory(pids, "Pss_Shmem") + sum(resident.values())
 
 
 def available_bytes() -> int:

@@ -309,3 +309,27 @@ def test_the_former_version_is_the_one_that_is_named(part: str, tmp_path: Path, 
     versus_former.PARTS[part](program, TINY)
     assert started.exists()
     assert len(capsys.readouterr().out.splitlines()) == rows
+
+
+def test_memory_of_a_file_counts_once_and_whole_whoever_else_has_it(disk: Path) -> None:
+    mib = 1 << 20
+    path = disk / f"mapped-{os.getpid()}"
+    program = (
+        "import mmap, sys; file = open(sys.argv[1]); input('\\n')\n"
+        "held = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ); held[:: mmap.PAGESIZE]; input('\\n')"
+    )
+    with contextlib.ExitStack() as stack:
+        path.write_bytes(bytes(32 * mib))
+        stack.callback(path.unlink)
+        command = [sys.executable, "-c", program, path]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
+        holders = [stack.enter_context(subprocess.Popen(command, **pipes)) for _ in range(3)]
+        for holder in holders:
+            stack.callback(holder.kill)
+            holder.stdout.readline()
+        ours = [holder.pid for holder in holders[:2]]
+        before = stage.own_memory(ours)
+        for holder in holders:
+            holder.stdin.write(b"\n")
+            holder.stdout.readline()
+            assert stage.own_memory(ours) - before == pytest.approx(32 * mib, abs=2 * mib)
