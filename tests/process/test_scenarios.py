@@ -311,7 +311,7 @@ def test_the_former_version_is_the_one_that_is_named(part: str, tmp_path: Path, 
     assert len(capsys.readouterr().out.splitlines()) == rows
 
 
-def test_memory_of_a_file_counts_once_and_whole_whoever_else_has_it(disk: Path) -> None:
+def test_a_mapped_file_counts_once_and_whole_whoever_else_has_it(disk: Path) -> None:
     mib = 1 << 20
     path = disk / f"mapped-{os.getpid()}"
     program = (
