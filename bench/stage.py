@@ -105,9 +105,10 @@ def memory(pids: Iterable[int], what: str) -> int:
 
 
 def own_memory(pids: Sequence[int]) -> int:
-    """As Pss, but of files each mapping counts whole, where most of it is resident.  Raises OSError when a process is gone.
+    """Bytes of these processes, with what they share counted once.  Raises OSError when a process is gone.
 
-    Pss is less for each other process that runs the same code, as the one that measures does."""
+    A mapping of a file counts as in the process that has most of it resident.  Pss would be less for each other process that runs
+    the same code, as the one that measures does."""
     resident: dict[tuple[str, ...], int] = {}
     for pid in pids:
         for mapping in re.split(r"\n(?=[0-9a-f]+-[0-9a-f]+ )", Path(f"/proc/{pid}/smaps").read_text()):

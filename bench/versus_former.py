@@ -279,11 +279,8 @@ def compare_memory(former: Path, scale: float) -> None:
     """Of a node without a client, of znodes that one has made, and of three nodes that were written to."""
     znodes = stage.scaled(memory.ZNODES, scale, 1000)
 
-    measures = {of: measure for of, measure in memory.MEASURES.items() if of != "node PSS"}  # which favours this version
-    measures["node"] = lambda node: stage.own_memory(node.pids())
-
     def take(node: Node, of: str, _pair: int) -> float:
-        return measures[of](node) / znodes
+        return memory.measured(node)[of] / znodes
 
     def take_all(ensemble: Ensemble, _pair: int) -> float:
         return stage.own_memory(stage.all_pids(ensemble.nodes)) / (1 << 20)
@@ -300,7 +297,7 @@ def compare_memory(former: Path, scale: float) -> None:
         for node in nodes:
             memory.create(node, znodes)
             memory.let_rest(node)
-        for of in measures:
+        for of in memory.MEASURES:
             compare(f"{of} for each of {znodes:,} znodes, bytes", [partial(take, node, of) for node in nodes], 1)
 
 

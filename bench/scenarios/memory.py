@@ -3,7 +3,7 @@
 One node that stands alone.  Znodes: a million of them, made through the protocol (creates, many under way) or loaded from a
 snapshot; their paths have 20 characters.  `bytes_per_znode` is all that there is, divided by the znodes;
 `bytes_per_znode_added` what is there more than when the node was empty.  Of `engine RSS` (the resident memory of the process
-that holds the tree), of `node PSS` (all processes; memory that several share counts once: smaps_rollup) and of the `tree` alone
+that holds the tree), of the `whole node` (all processes; memory that several share counts once) and of the `tree` alone
 (what is shared, nearly all of it the arena; the rest of an engine after many writes is buffers that do not grow with the znodes).
 Watches: a million on znodes of their own, armed by exists from 1,000 connections; `bytes_per_watch` is what the node's
 processes have more for themselves (Anonymous of smaps_rollup) than after the same reads without a watch, which
@@ -28,7 +28,7 @@ REST_S, FEW_BYTES = 3, 100_000  # who gives back less for so long has given back
 SNAPSHOT_S_MAX = 120.0  # to be written; a million znodes take a second
 MEASURES: dict[str, Callable[[Node], int]] = {
     "engine RSS": lambda node: stage.memory([node.engine_pid()], "Rss"),
-    "node PSS": lambda node: stage.memory(node.pids(), "Pss"),
+    "whole node": lambda node: stage.own_memory(node.pids()),
     "tree": lambda node: stage.memory(node.pids(), "Pss_Shmem"),
 }
 

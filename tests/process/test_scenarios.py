@@ -103,7 +103,7 @@ def test_what_does_not_fit_is_left_out_aloud(capsys: pytest.CaptureFixture[str])
 @process
 def test_memory(grown: Node, shared_ensemble: Ensemble, notes: Notes) -> None:
     memory.note_znodes(notes, grown, ZNODES, "from a snapshot", dict.fromkeys(memory.MEASURES, 0))
-    engine, whole = (notes.values("bytes_per_znode", of=of)[0] for of in ("engine RSS", "node PSS"))
+    engine, whole = (notes.values("bytes_per_znode", of=of)[0] for of in ("engine RSS", "whole node"))
     assert 100 < engine < whole * 2
     memory.note_watches(notes, grown, ZNODES, ZNODES)
     assert notes.values("bytes_per_watch", watches=ZNODES)[0] < 2000
