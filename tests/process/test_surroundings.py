@@ -16,7 +16,9 @@ from urllib.request import urlopen
 import pytest
 import zmq
 
+import fastzk
 from fastzk.testing.ensemble import Ensemble, four_letter_word, free_ports, wait_for
+from support.certificates import Authority
 
 pytestmark = pytest.mark.process
 
@@ -128,6 +130,25 @@ def test_cores_that_are_taken_away_are_left(tmp_path: Path) -> None:
 
         wait_for(have_followed, SECONDS, "engine and worker on the core that is left")
         ensemble.wait_all_serving()
+
+
+def test_a_new_worker_is_of_the_running_version_though_another_was_installed(tmp_path: Path) -> None:
+    """The package is found by a link, which then leads nowhere."""
+    (link := tmp_path / "fastzk").symlink_to(Path(fastzk.__file__).parent)
+    authority = Authority(tmp_path)
+    server = authority.issue("server", "/CN=localhost")
+    options = ["--workers", "1", "--audit-log", tmp_path / "audit", "--zk-tls", f"127.0.0.1:{free_ports(1)[0]}"]
+    options += ["--tls-cert", server.certificate, "--tls-key", server.key, "--tls-ca", authority.own.certificate]
+    ensemble = Ensemble(1, tmp_path, list(map(str, options)))
+    (node,) = ensemble.nodes
+    node.environment["PYTHONPATH"] = str(tmp_path)
+    with ensemble:
+        link.unlink()
+        node.kill_worker()
+        wait_for(lambda: "worker 2 serves clients" in node.log_tail(), SECONDS, "another worker")
+        with fastzk.Client(node.native_host) as client:
+            assert client.create("/made") == "/made"
+        wait_for(lambda: "znode=/made" in (tmp_path / "audit").read_text(), SECONDS, "its line in the audit log")
 
 
 def test_a_file_system_without_sockets_will_do(tmp_path: Path) -> None:

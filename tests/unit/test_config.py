@@ -356,8 +356,9 @@ def test_what_an_engine_has_no_use_for_is_not_imported_before_it_runs() -> None:
     assert not {"base64", "ctypes", "datetime", "fastzk.paths", "numpy", "shutil", "ssl", "zmq"} & set(imported)
 
 
-def test_engine_and_workers_import_their_own_once_they_are_forked() -> None:
-    """Side by side, where there are cores: a start with a small tree is shorter by nearly a tenth."""
+def test_an_engine_is_forked_before_what_only_workers_need_is_imported() -> None:
+    """That takes a twentieth of a start, in which the engine reads its files."""
     program = "import sys, fastzk.node.main; print(*sys.modules)"
     imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert not {"fastzk.node.engine.core", "fastzk.raft.peer", "fastzk.node.worker.worker"} & set(imported)
+    assert "fastzk.node.engine.core" in imported
+    assert not {"fastzk.node.worker.worker", "fastzk.node.worker.serve"} & set(imported)

@@ -1,12 +1,23 @@
 """How a child process begins: it has its own signals, dies with its parent, runs on its cores, and is found in a process list."""
 
 import contextlib
+import gc
+import importlib
 import os
 import resource
 import signal
 from collections.abc import Sequence
 
 from fastzk.node.process._prctl import set_death_signal, set_task_name
+from fastzk.storage._pages import trim_heap
+
+
+def share(module: str) -> None:
+    """Imports it for the children to come.
+
+    One that did so itself would copy some 4 MiB of its parent's pages; and get another version, if one was installed meanwhile."""
+    importlib.import_module(module)
+    gc.freeze()  # to look for garbage in it would copy its pages, too
 
 
 def fork() -> int:
@@ -15,6 +26,7 @@ def fork() -> int:
     SIGTERM ends it until it has a handler of its own.  Ctrl-C and a closed terminal do not: the supervisor says when to end."""
     handlers = {signal.SIGCHLD: signal.SIG_DFL, signal.SIGTERM: signal.SIG_DFL}
     handlers |= {signal.SIGINT: signal.SIG_IGN, signal.SIGHUP: signal.SIG_IGN}
+    trim_heap()  # else the parent keeps a copy of each free page that the child uses
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, handlers)
     try:
         pid = os.fork()

@@ -27,6 +27,7 @@ from fastzk.config import Address, ConfigError, NodeConfig
 from fastzk.node.admin.counter_page import STATS_BYTES
 from fastzk.node.admin.zk_config_text import config_lines, first_members_text
 from fastzk.node.engine.divergence import Diverged
+from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
 from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.process import child, log
@@ -49,6 +50,7 @@ from fastzk.storage.vote import VoteDamaged
 from fastzk.transport.listen import listen_all, listen_unix
 from fastzk.transport.lookup import Resolver, resolve
 from fastzk.transport.rings import SharedRings
+lazy from fastzk.node.worker.worker import WorkerConfig, run_worker
 
 # A worker that ends sooner than this after its start is started anew only after the back-off.
 STEADY_S = 5.0
@@ -185,6 +187,9 @@ class Supervisor:
             selector.register(self._wakeup, selectors.EVENT_READ)
             selector.register(self._ready_fd, selectors.EVENT_READ)
             self._engine_pid = self._fork("engine", self._run_engine)
+            child.share("fastzk.node.worker.worker")  # not before: the engine neither needs it nor waits for it
+            if self._config.tls:
+                child.share("fastzk.node.security.tls_door")
             while self._status is None:
                 self._start_workers()
                 for key, _ in selector.select(self._seconds_to_wait()):
@@ -296,8 +301,6 @@ class Supervisor:
             os._exit(status)
 
     def _run_engine(self) -> None:
-        from fastzk.node.engine.engine import Engine  # while the workers import theirs, on other cores
-
         setup = EngineSetup(
             config=self._config,
             arena_fd=self._arena_fd,
@@ -313,8 +316,6 @@ class Supervisor:
         Engine(setup).run()
 
     def _run_worker(self, place: int, number: int) -> None:
-        from fastzk.node.worker.worker import WorkerConfig, run_worker  # which the engine neither needs nor waits for
-
         os.close(self._arena_fd)
         config = self._config
         run_worker(
