@@ -8,7 +8,7 @@ import re
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -228,6 +228,21 @@ def test_ephemerals_of_a_session_whose_node_is_down_are_told_by_the_others_and_n
             ensemble.node(number).start()
         ensemble.wait_all_serving()
     assert gone_in(path) == ["/e", "/e"]
+
+
+def test_connections_do_not_take_the_descriptor_that_it_needs(disk: Path, tmp_path: Path) -> None:
+    path = tmp_path / "audit.log"
+    ensemble = Ensemble(1, disk, ["--workers", "1", "--max-client-cnxns", "0", "--audit-log", str(path)])
+    (node,) = ensemble.nodes
+    node.prefix = ["prlimit", "--nofile=100"]
+    with ensemble, RawClient(node.zk) as client, ExitStack() as idle:
+        client.connect()
+        for _ in range(100):
+            idle.enter_context(RawClient(node.zk))
+        wait_for(lambda: "ulimit -n" in node.log_tail(), SERVE_S_MAX, "connections to be refused")
+        client.call(Create("/during", b"", [make_acl("world", "anyone", all=True)], 0)).value(OpCode.CREATE)
+        wait_for(lambda: "znode=/during" in path.read_text() or "misses" in node.log_tail(), SERVE_S_MAX, "its line")
+        assert "znode=/during" in path.read_text()
 
 
 def test_a_file_that_cannot_be_written_keeps_the_node_from_starting(disk: Path, tmp_path: Path) -> None:

@@ -53,6 +53,9 @@ def add_to_sequence(region: mmap.mmap, change: int) -> None:
     region[64:72] = struct.pack("<Q", struct.unpack("<Q", region[64:72])[0] + change)
 
 
+KEPT_DESCRIPTORS = 16
+
+
 def steady_descriptors(pid: int) -> set[int]:
     """The open descriptors of a process; empty when they changed while one looked."""
     seen = [{int(path.name) for path in Path(f"/proc/{pid}/fd").iterdir()} for _ in range(10)]
@@ -68,7 +71,7 @@ def test_out_of_descriptors_new_clients_are_let_go_of(own_engine: TinyEngine) ->
         used = wait_for(lambda: steady_descriptors(process.pid))
         third_free = [number for number in range(max(used) + 4) if number not in used][2]  # there may be gaps
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        limits = resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (third_free + 1, hard))
+        limits = resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (third_free + 1 + KEPT_DESCRIPTORS, hard))
         late = [stack.enter_context(RawClient(address)) for address in [engine.tcp_address, native] * 10]
         wait_for(lambda: engine.stats.worker(0)["refused"] == 17)
         turns, cpu_s = engine.stats.worker(0)["turns"], cpu_seconds(process.pid)

@@ -8,6 +8,7 @@ Native clients frame the same bytes in ZeroMQ's messages (zmtp_client.pyx); noth
 A client that has sent its FIN still gets the answers it waits for, and is then closed."""
 
 cimport cython
+from fastzk.node.worker.accepting cimport accept_client, refuse_clients
 from fastzk.node.worker.connection cimport SENT_BYTES_MAX, connection_is_done
 from fastzk._core.memory.layout cimport FZ_ASSERT, buffer_begin, buffer_clear, buffer_free, buffer_live, buffer_t
 from fastzk.node.worker.serve cimport (
@@ -17,8 +18,8 @@ from fastzk.node.admin.counters import SLOT_COUNTERS, check_places
 from fastzk.node.worker.engine_link cimport FAULT_SOCKET, RESEND_MS, EngineLink
 from fastzk.transport._linux cimport (
     EPOLLERR, EPOLLET, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD,
-    F_DUPFD_CLOEXEC, INET6_ADDRSTRLEN, IPPROTO_TCP, MSG_DONTWAIT, MSG_NOSIGNAL, SHUT_WR, SOCK_CLOEXEC,
-    SOCK_NONBLOCK, TCP_NODELAY, accept4, boot_ms, close, epoll_change, epoll_create1, epoll_event, epoll_wait, fcntl,
+    F_DUPFD_CLOEXEC, INET6_ADDRSTRLEN, IPPROTO_TCP, MSG_DONTWAIT, MSG_NOSIGNAL, SHUT_WR,
+    TCP_NODELAY, boot_ms, close, epoll_change, epoll_create1, epoll_event, epoll_wait, fcntl,
     monotonic_ms, monotonic_us, peer_text, read, recv, send, setsockopt, shutdown, sockaddr, sockaddr_storage)
 from fastzk.node.worker.tls_clients cimport SHAKES_MAX, TLS_BYTES, TLS_ENDED, TLS_FAULT, TLS_OPENED, TlsClients
 from fastzk.node.worker.peers cimport (
@@ -300,7 +301,7 @@ cdef class Loop:
                 self.rest(REST_MS if is_full else DEFER_MS)
                 return
             size = sizeof(address)
-            fd = accept4(self.listeners[which], <sockaddr *>&address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC)
+            fd = accept_client(self.listeners[which], <sockaddr *>&address, &size)
             if fd >= 0:
                 self.has_deferred = False
                 self.add(fd, wire, &address)
@@ -313,16 +314,12 @@ cdef class Loop:
     cdef void refuse_some(self, int which) noexcept nogil:
         """There is no descriptor for a newcomer.  It would stay in the queue, and the queue ready: lets go of some, so that they
         look for another node, and rests.  Another worker with fewer connections may have room, so they are left to it."""
-        cdef int fd, _i
+        cdef int count
         if self.spare_fd >= 0 and not self.is_ahead():
             close(self.spare_fd)
-            for _i in range(REFUSALS_MAX):
-                fd = accept4(self.listeners[which], NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)
-                if fd < 0:
-                    break
-                close(fd)
-                self.stats[STAT_REFUSED] += 1
-                self.exhausted_count += 1
+            count = refuse_clients(self.listeners[which], REFUSALS_MAX)
+            self.stats[STAT_REFUSED] += count
+            self.exhausted_count += count
             self.spare_fd = fcntl(self.epoll_fd, F_DUPFD_CLOEXEC, 0)
         self.rest(REST_MS)
 

@@ -457,7 +457,7 @@ class Worker:
         crowded, exhausted = self._server.take_crowded(), self._loop.exhausted_count
         if exhausted != self._exhausted:
             descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
-            why = f"all {descriptors} file descriptors that this process may have are in use (ulimit -n, or LimitNOFILE of systemd)"
+            why = f"of its {descriptors} file descriptors none is left for clients (ulimit -n, or LimitNOFILE of systemd)"
         elif crowded:
             most = self._config.connections_per_address_max
             shared = "clients behind one NAT gateway or proxy share an address"
