@@ -356,9 +356,8 @@ def test_what_an_engine_has_no_use_for_is_not_imported_before_it_runs() -> None:
     assert not {"base64", "ctypes", "datetime", "fastzk.paths", "numpy", "shutil", "ssl", "zmq"} & set(imported)
 
 
-def test_an_engine_is_forked_before_what_only_workers_need_is_imported() -> None:
-    """That takes a twentieth of a start, in which the engine reads its files."""
+def test_what_only_the_engine_or_workers_need_is_imported_after_its_fork() -> None:
+    """Side by side, where there are cores: a start with a small tree is shorter by nearly a tenth."""
     program = "import sys, fastzk.node.main; print(*sys.modules)"
     imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert "fastzk.node.engine.core" in imported
-    assert not {"fastzk.node.worker.worker", "fastzk.node.worker.serve"} & set(imported)
+    assert not {"fastzk.node.engine.core", "fastzk.raft.peer", "fastzk.node.worker.worker"} & set(imported)

@@ -27,7 +27,6 @@ from fastzk.config import Address, ConfigError, NodeConfig
 from fastzk.node.admin.counter_page import STATS_BYTES
 from fastzk.node.admin.zk_config_text import config_lines, first_members_text
 from fastzk.node.engine.divergence import Diverged
-from fastzk.node.engine.engine import Engine
 from fastzk.node.engine.logged_members import NOWHERE, first_members
 from fastzk.node.engine.setup import EngineSetup
 from fastzk.node.process import child, log
@@ -50,6 +49,7 @@ from fastzk.storage.vote import VoteDamaged
 from fastzk.transport.listen import listen_all, listen_unix
 from fastzk.transport.lookup import Resolver, resolve
 from fastzk.transport.rings import SharedRings
+lazy from fastzk.node.engine.engine import Engine  # by the engine, once it is forked
 lazy from fastzk.node.worker.worker import WorkerConfig, run_worker
 
 # A worker that ends sooner than this after its start is started anew only after the back-off.
@@ -187,7 +187,7 @@ class Supervisor:
             selector.register(self._wakeup, selectors.EVENT_READ)
             selector.register(self._ready_fd, selectors.EVENT_READ)
             self._engine_pid = self._fork("engine", self._run_engine)
-            child.share("fastzk.node.worker.worker")  # not before: the engine neither needs it nor waits for it
+            child.share("fastzk.node.worker.worker")  # while the engine imports its own, on another core
             if self._config.tls:
                 child.share("fastzk.node.security.tls_door")
             while self._status is None:
