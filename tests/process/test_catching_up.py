@@ -33,9 +33,14 @@ def snapshots(node: Node) -> list[Path]:
 def scene(tmp_path: Path) -> Iterator[tuple[Ensemble, Client, Node]]:
     """The nodes, a client of their leader, and the one that does not run and will need a snapshot."""
     with Ensemble(3, tmp_path, ["--snapshot-log-mib", "1", "--balance", "off"]) as nodes:
-        leader, behind = nodes.leader(), nodes.followers()[0]
+        first, (behind, other) = nodes.leader(), nodes.followers()
         behind.stop()
         shutil.rmtree(behind.data_dir)
+        # A leader that has heard of it would open a snapshot for it before it is back, and so before a test has spoilt that.
+        first.stop()
+        first.start()
+        nodes.wait_serving([first, other])
+        leader = nodes.leader()
         with Client(leader.native_host) as client:
             client.create("/large")
             for taken in range(1, SNAPSHOTS_KEPT + 1):
