@@ -10,7 +10,6 @@ import re
 import shutil
 import subprocess
 import sys
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -24,9 +23,6 @@ BUILD = Path(__file__).parents[2] / "build" / "judges"
 INSTALL_S_MAX = 120.0
 RUN_S_MAX = 600.0
 TESTS_MIN = 300
-# kazoo says that it is connected before it logs in.  If that is refused before start() wakes up, it raises another error than its
-# test expects.
-RACE = "test_invalid_sasl_auth"
 pytestmark = [
     pytest.mark.process,
     pytest.mark.long,
@@ -60,13 +56,9 @@ def test_kazoo_suite(library: Path, home: Path, figures: Figures, request: pytes
     path = [str(SUITE), str(library), str(SOURCES)]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path), "ZOOKEEPER_VERSION": "3.9.5"}
     environment.pop("CI", None)  # it would then believe the version and not ask for it
-    run = partial(subprocess.run, cwd=home, env=environment, capture_output=True, text=True, timeout=RUN_S_MAX, check=False)
-    done = last = run(command)
-    failed = re.findall(r"^(?:FAILED|ERROR) (\S+)", done.stdout, re.MULTILINE)
-    if {name.rpartition("::")[2] for name in failed} == {RACE}:
-        last = run([*command, "-k", RACE])
-    assert last.returncode == 0, last.stdout[-20_000:]
-    passed = re.search(r"^(?:\d+ failed, )?(\d+) passed", done.stdout, re.MULTILINE)
+    done = subprocess.run(command, cwd=home, env=environment, capture_output=True, text=True, timeout=RUN_S_MAX, check=False)
+    assert done.returncode == 0, done.stdout[-20_000:]
+    passed = re.search(r"^(\d+) passed", done.stdout, re.MULTILINE)
     assert passed is not None
     assert int(passed[1]) >= TESTS_MIN, done.stdout
     figures.done(f"{passed[1]} tests of kazoo's own passed")
