@@ -109,8 +109,7 @@ def test_a_name_that_begins_behind_its_path_is_not_listed(image: bytes) -> None:
     """Its size would be negative, which is a copy of four gigabytes."""
     region = bytearray(image)
     arena = Arena.open(region)
-    znode = probe.find(arena, b"/t/l") * 8
-    region[znode + 88 : znode + 90] = (2).to_bytes(2, "little")  # its path_size: no more than its parent's
+    struct.pack_into("<H", region, probe.field_at(arena, b"/t/l", "path_size"), 2)  # no more than its parent's
     assert probe.children(arena, probe.find(arena, b"/t"), 0) is None
 
 
@@ -121,11 +120,11 @@ def test_data_larger_than_any_is_not_copied(image: bytes) -> None:
     namespace.format_tree(arena)
     size = 1 << 26
     pieces, filler = probe.alloc(arena, 48), probe.alloc(arena, 1 << 27)
-    znode = probe.find(arena, b"/zookeeper") * 8
+    struct.pack_into("<I", region, probe.field_at(arena, b"/zookeeper", "data"), pieces)
 
     def data(size: int, count: int, *sizes: int) -> bytes | None:
         """What is read where the data has so many bytes, and a list names these pieces."""
-        region[znode + 68 : znode + 76] = struct.pack("<II", pieces, size)
+        struct.pack_into("<I", region, probe.field_at(arena, b"/zookeeper", "data_size"), size)
         spans = b"".join(struct.pack("<4I", filler, 8, each, each) for each in sizes)
         region[pieces * 8 : pieces * 8 + 24 + len(spans)] = struct.pack("<II16x", count, count) + spans
         return probe.data(arena, probe.find(arena, b"/zookeeper"))
@@ -152,8 +151,7 @@ def test_a_circle_of_znodes_ends(image: bytes) -> None:
     region = bytearray(image)
     arena = Arena.open(region)
     ref = probe.find(arena, b"/t")
-    at = ref * 8 + 64  # its hash_next
-    region[at : at + 4] = ref.to_bytes(4, "little")
+    struct.pack_into("<I", region, probe.field_at(arena, b"/t", "hash_next"), ref)
     index = int.from_bytes(image[24:32], "little")
     for bucket in range(index, index + 4 * 8192, 4):
         region[bucket : bucket + 4] = ref.to_bytes(4, "little")

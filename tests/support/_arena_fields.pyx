@@ -7,10 +7,11 @@ from fastzk._core.memory.arena cimport (
     Arena, arena_barrier, arena_see, arena_t, arena_write_begin, arena_write_end, owners_add, peek64, pin_let_go, pin_read, pin_t,
     poke64)
 from fastzk._core.memory.layout cimport (
-    ACL_SEGMENT, GRANULE, NULL_DATA, PAGE, RESULTS_MAX, acl_t, child_list_t, large_t, ref_t, results_t, session_t, znode_t)
+    ACL_SEGMENT, NULL_DATA, PAGE, RESULTS_MAX, acl_t, child_list_t, large_t, ref_t, results_t, session_t, znode_t)
 from fastzk._core.apply.late_entries cimport ENDED_MAX, STEPS_MAX, past_t
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX
-from fastzk._core.tree.namespace cimport acl_see, is_session_id, session_find, tree_find, tree_see
+from fastzk._core.tree.namespace cimport acl_see, session_find, tree_find, tree_see
+from fastzk._core.tree.znode cimport owner_of
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memset
 
@@ -50,7 +51,7 @@ def znodes(Arena arena) -> list[tuple[object, ...]]:
         if znode.parent != parent or znode.sibling != place or tree_find(a, znode.path, znode.path_size) != ref:
             raise AssertionError(f"{path!r} is not where it should be")
         data = None if znode.data_size == NULL_DATA else data_of(a, znode)
-        has_children = not is_session_id(znode.ephemeral_owner)
+        has_children = not znode.is_ephemeral
         children = []
         if has_children and znode.child_count:
             siblings = <const child_list_t *>arena_see(a, znode.children, 4 + 4 * <uint64_t>znode.child_count)
@@ -61,7 +62,7 @@ def znodes(Arena arena) -> list[tuple[object, ...]]:
             raise AssertionError(f"{path!r} has an empty list")
         found.append((
             path, znode.czxid, znode.mzxid, znode.pzxid, znode.ctime.ms, znode.mtime.ms,
-            znode.ephemeral_owner, znode.version, znode.cversion, znode.aversion, vector_of(a, znode.acl), data,
+            owner_of(znode), znode.version, znode.cversion, znode.aversion, vector_of(a, znode.acl), data,
             len(children),
         ))
         left.extend(reversed(children))
@@ -120,7 +121,7 @@ cdef list ephemerals(arena_t *a, const session_t *session):
     found = []
     while ref:
         znode = tree_see(a, ref)
-        if znode.ephemeral_previous != previous or znode.ephemeral_owner != session.session_id:
+        if znode.ephemeral_previous != previous or owner_of(znode) != session.session_id:
             raise AssertionError("a list of ephemerals is not linked")
         found.append(znode.path[:znode.path_size])
         previous = ref
@@ -185,11 +186,6 @@ def spoil(Arena arena, uint64_t offset, bytes content) -> None:
     for byte in content:
         at[0] = <char>byte
         at += 1
-
-
-def znode_offset(Arena arena, bytes path) -> int:
-    """Where a znode's fields stand in the region."""
-    return <uint64_t>tree_find(&arena.arena, path, <uint32_t>len(path)) * GRANULE
 
 
 def fill_pages(Arena arena, uint64_t first, uint64_t end, uint8_t value) -> None:

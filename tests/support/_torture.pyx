@@ -54,7 +54,7 @@ from fastzk._core.tree.namespace cimport (
     tree_set_data,
     tree_stat,
 )
-from fastzk._core.tree.znode cimport path_hash
+from fastzk._core.tree.znode cimport owner_of, path_hash
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
@@ -428,7 +428,7 @@ cdef int read_session(arena_t *a, reader_t *r, uint64_t sequence, uint32_t k, bi
         if znode != NULL:
             there += 1
             zxid = znode.czxid
-            owned += znode.ephemeral_owner == session_id
+            owned += owner_of(znode) == session_id
     if ref:
         session = <const session_t *>arena_see(a, ref, sizeof(session_t))
         if session != NULL and session.ephemeral_count == EPHEMERALS and session.attach_zxid == zxid:

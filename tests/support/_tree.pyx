@@ -35,7 +35,6 @@ from fastzk._core.tree.namespace cimport (
     acl_intern,
     acl_release,
     acl_see,
-    is_session_id,
     session_create,
     session_find,
     session_remove,
@@ -55,7 +54,7 @@ from fastzk._core.tree.namespace cimport (
     tree_stat,
     tree_weigh_below,
 )
-from fastzk._core.tree.znode cimport ZNODE_HEAD, path_hash
+from fastzk._core.tree.znode cimport OWNER_SIZE, ZNODE_HEAD, block_of, has_owner, path_hash, znode_block_size
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
@@ -222,6 +221,26 @@ def child_refs_at(Arena arena, ref_t ref) -> int:
     """Where the refs of a znode's children stand in the region."""
     cdef const znode_t *znode = tree_see(&arena.arena, ref)
     return znode.children * GRANULE + 4
+
+
+def field_at(Arena arena, bytes path, str name) -> int:
+    """Where a field of a znode stands in the region."""
+    cdef const znode_t *znode = tree_see(&arena.arena, tree_find(&arena.arena, path, <uint32_t>len(path)))
+    places = {
+        "owner": <size_t>znode - OWNER_SIZE,
+        "czxid": <size_t>&znode.czxid,
+        "version": <size_t>&znode.version,
+        "kind": <size_t>&znode.acl - 1,          # the byte of is_ephemeral and is_reapable
+        "acl": <size_t>&znode.acl,
+        "data": <size_t>&znode.data,
+        "data_size": <size_t>&znode.data_size,
+        "children": <size_t>&znode.children,
+        "child_count": <size_t>&znode.child_count,
+        "hash_next": <size_t>&znode.hash_next,
+        "path_size": <size_t>&znode.path_size,
+        "name": <size_t>&znode.path[1],
+    }
+    return places[name] - <size_t>arena.arena.base
 
 
 def data(Arena arena, ref_t ref) -> bytes | None:
@@ -410,10 +429,10 @@ def blocks(Arena arena) -> list[tuple[int, int, str]]:
     while left:
         ref = left.pop()
         znode = tree_see(a, ref)
-        add(ref, ZNODE_HEAD + znode.path_size, "znode")
+        add(block_of(ref, znode), znode_block_size(znode.path_size, has_owner(znode)), "znode")
         if znode.data:
             add(znode.data, znode.data_size, "data")
-        if not is_session_id(znode.ephemeral_owner) and znode.children:
+        if not znode.is_ephemeral and znode.children:
             siblings = <const child_list_t *>arena_see(a, znode.children, 4)
             add(znode.children, 4 + 4 * <uint64_t>siblings.capacity, "children")
             for i in range(znode.child_count):

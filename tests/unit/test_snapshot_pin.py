@@ -222,15 +222,10 @@ def test_only_a_pinned_arena_is_encoded() -> None:
         SnapshotEncoder(arena, 1000)
 
 
-# Where some fields of a znode stand.
-SPOILT = {"czxid": 0, "version": 44, "acl": 64, "data size": 72, "child list": 76, "child count": 80, "path": 93}
-
-
-@pytest.mark.parametrize("field", SPOILT)
+@pytest.mark.parametrize("field", ["czxid", "version", "kind", "acl", "data_size", "children", "child_count", "name"])
 def test_of_an_arena_that_is_not_sound_there_is_no_snapshot(field: str) -> None:
     """A bit that a memory has lost must not be made permanent under right checksums."""
     arena, _ = full_arena(200)
-    offset = inside.znode_offset(arena, b"/d3") + SPOILT[field]
-    inside.spoil(arena, offset, b"\xa5")
+    inside.spoil(arena, tree.field_at(arena, b"/d3", field), b"\xa5")
     with pytest.raises(RuntimeError, match="not sound"):
         encode(arena, 1000)

@@ -4,6 +4,7 @@ The CRC-32 is the one of zlib, eight bytes a step: TABLE[i][byte] is what a byte
 
 from fastzk._core.memory.arena cimport Arena, arena_own, arena_t
 from fastzk._core.memory.layout cimport NULL_DATA, ref_t, store_be32, store_be64, znode_t
+from fastzk._core.tree.znode cimport owner_of
 from fastzk._core.tree.large_data cimport data_piece
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy
@@ -72,7 +73,7 @@ cdef uint64_t digest_of_znode(arena_t *a, const znode_t *znode) noexcept nogil:
     store_be32(stat + 40, <uint32_t>znode.version)
     store_be32(stat + 44, <uint32_t>znode.cversion)
     store_be32(stat + 48, <uint32_t>znode.aversion)
-    store_be64(stat + 52, znode.ephemeral_owner)
+    store_be64(stat + 52, owner_of(znode))
     return <uint32_t>~crc_more(crc, stat, STAT_SIZE)
 
 

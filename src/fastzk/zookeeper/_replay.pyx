@@ -45,7 +45,6 @@ from fastzk._core.memory.layout cimport (
 from fastzk._core.memory.ref_map cimport REF_UNKNOWN, ref_map_find, ref_map_free, ref_map_put, ref_map_t
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, acl_release, tree_delete, tree_find, tree_format, tree_parent
 from fastzk._core.tree.paths cimport path_is_valid
-from fastzk._core.tree.znode cimport is_session_id
 from fastzk.zookeeper._settle cimport settle_state
 from fastzk.zookeeper._state cimport (
     new_t,
@@ -285,7 +284,7 @@ cdef class Replay:
             return
         if new.path_size > 1:
             parent = tree_parent(a, new.path, new.path_size)
-        if parent == 0 or is_session_id((<const znode_t *>arena_own(a, parent)).ephemeral_owner):
+        if parent == 0 or (<const znode_t *>arena_own(a, parent)).is_ephemeral:
             state_refuse(&self.s, b"has no parent before it")
         elif tree_find(a, new.path, new.path_size):
             state_refuse(&self.s, b"is there twice")
@@ -462,7 +461,7 @@ cdef class Replay:
         cdef ref_t parent = tree_parent(a, new.path, new.path_size) if new.path_size > 1 else 0
         cdef ref_t ref = tree_find(a, new.path, new.path_size)
         cdef stat_t stat
-        if parent == 0 or (ref == 0 and is_session_id((<const znode_t *>arena_own(a, parent)).ephemeral_owner)):
+        if parent == 0 or (ref == 0 and (<const znode_t *>arena_own(a, parent)).is_ephemeral):
             acl_release(a, new.acl)
             return
         if ref:

@@ -29,7 +29,7 @@ from fastzk._core.memory.ref_map cimport REF_UNKNOWN, ref_map_find, ref_map_free
 from fastzk._core.tree.large_data cimport data_piece
 from fastzk._core.tree.namespace cimport tree_find
 from fastzk._core.tree.quota cimport quota_is_limits
-from fastzk._core.tree.znode cimport is_session_id
+from fastzk._core.tree.znode cimport owner_of
 from fastzk.zookeeper._digest cimport digest_of_znode
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcmp
@@ -125,7 +125,7 @@ cdef class SnapshotWriter:
             while ref:
                 znode = <const znode_t *>arena_own(a, ref)
                 znodes += 1
-                ttl_znodes += znode.ephemeral_owner >> 56 == 0xff
+                ttl_znodes += owner_of(znode) >> 56 == 0xff
                 if znode.data_size != NULL_DATA and znode.data_size > size:
                     size = znode.data_size
                     largest = znode
@@ -213,7 +213,7 @@ cdef class SnapshotWriter:
 
 
 cdef inline bint has_children(const znode_t *znode) noexcept nogil:
-    return not is_session_id(znode.ephemeral_owner) and znode.child_count
+    return not znode.is_ephemeral and znode.child_count
 
 
 cdef ref_t next_znode(arena_t *a, ref_t ref) noexcept nogil:
@@ -224,7 +224,7 @@ cdef ref_t next_znode(arena_t *a, ref_t ref) noexcept nogil:
         return (<const child_list_t *>arena_own(a, znode.children)).child[0]
     while znode.parent:
         parent = <const znode_t *>arena_own(a, znode.parent)
-        if znode.sibling + 1 < parent.child_count:
+        if znode.sibling < parent.child_count - 1:
             return (<const child_list_t *>arena_own(a, parent.children)).child[znode.sibling + 1]
         znode = parent
     return 0
@@ -239,7 +239,7 @@ cdef void append_stat(buffer_t *out, const znode_t *znode) noexcept nogil:
     buffer_be32(out, <uint32_t>znode.version)
     buffer_be32(out, <uint32_t>znode.cversion)
     buffer_be32(out, <uint32_t>znode.aversion)
-    buffer_be64(out, znode.ephemeral_owner)
+    buffer_be64(out, owner_of(znode))
     buffer_be64(out, znode.pzxid)
 
 

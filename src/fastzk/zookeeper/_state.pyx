@@ -22,7 +22,7 @@ from fastzk._core.tree.namespace cimport (
     tree_set_acl,
 )
 from fastzk._core.tree.quota cimport quota_is_limits
-from fastzk._core.tree.znode cimport ACL_HEAD, ZNODE_HEAD, is_session_id, path_hash
+from fastzk._core.tree.znode cimport ACL_HEAD, ZNODE_HEAD, is_session_id, owner_of, path_hash
 from fastzk.zookeeper._digest cimport digest_of_znode
 from libc.stdint cimport uint8_t
 from libc.string cimport memcpy
@@ -168,7 +168,7 @@ cdef void remove(state_t *s, ref_t top) noexcept nogil:
     cdef ref_t parent
     while True:
         znode = see(s, ref)
-        owner = znode.ephemeral_owner
+        owner = owner_of(znode)
         parent = znode.parent
         if not is_session_id(owner) and znode.child_count:
             ref = (<const child_list_t *>arena_own(s.a, znode.children)).child[znode.child_count - 1]

@@ -12,4 +12,4 @@ cdef int config_apply(arena_t *a, outbox_t *out, const entry_t *entry, const mom
 cdef int reap_apply(arena_t *a, outbox_t *out, const entry_t *entry, const moment_t *now) noexcept nogil
 cdef int mark_apply(arena_t *a, const entry_t *entry, const moment_t *now) noexcept nogil
 # Whether a znode is a container that had children and has none, or a TTL znode without children and older than its ttl.
-cdef bint is_reapable(arena_t *a, ref_t ref, int64_t now_ms) noexcept nogil
+cdef bint is_due(arena_t *a, ref_t ref, int64_t now_ms) noexcept nogil

@@ -4,7 +4,7 @@
     clock  -18   i64 before_ms: the log's clock was set, from this to the block's time (late_entries.pxd)
     rules  -19   u32 rules: they hold from here on (layout.h)
     room   -20   u64 bytes | u64 is_closed: so much may the tree count from here on, and nothing may grow at all (capacity.pxd)
-    reap    20   string path: deleted, with its events, if that is_reapable at the block's time
+    reap    20   string path: deleted, with its events, if that is_due at the block's time
 
 A TTL znode's time is the time that has passed since it was written to, whatever the clocks did meanwhile (late_entries.pxd);
 while the rules are 0, what they show.
@@ -23,7 +23,7 @@ from fastzk._core.memory.layout cimport FZ_ASSERT, arena_header_t, znode_t
 from fastzk._core.apply.late_entries cimport past_age_ms, past_begin_rules, past_rules, past_step
 from fastzk._core.apply.operation cimport ENTRY_IGNORED
 from fastzk._core.tree.namespace cimport tree_find
-from fastzk._core.tree.znode cimport path_hash
+from fastzk._core.tree.znode cimport owner_of, path_hash
 from libc.stdint cimport int32_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy
 
@@ -59,7 +59,7 @@ cdef int reap_apply(arena_t *a, outbox_t *out, const entry_t *entry, const momen
     cdef ref_t ref = 0 if path is NULL else tree_find(a, path, <uint32_t>path_size)
     cdef int err = ENTRY_IGNORED
     arena_write_begin(a)
-    if ref and is_reapable(a, ref, now.time_ms):
+    if ref and is_due(a, ref, now.time_ms):
         arena_use_reserve(a)
         change_delete(a, out, now, ref)
         err = ERR_OK
@@ -91,9 +91,9 @@ cdef int mark_apply(arena_t *a, const entry_t *entry, const moment_t *now) noexc
     return err
 
 
-cdef bint is_reapable(arena_t *a, ref_t ref, int64_t now_ms) noexcept nogil:
+cdef bint is_due(arena_t *a, ref_t ref, int64_t now_ms) noexcept nogil:
     cdef const znode_t *znode = <const znode_t *>arena_own(a, ref)
-    cdef uint64_t owner = znode.ephemeral_owner
+    cdef uint64_t owner = owner_of(znode)
     cdef int64_t age_ms
     if owner == CONTAINER_OWNER:
         return znode.child_count == 0 and znode.cversion > 0
@@ -108,7 +108,7 @@ cdef bint is_reapable(arena_t *a, ref_t ref, int64_t now_ms) noexcept nogil:
 
 def find_reapable(Arena arena not None, uint64_t cursor, uint64_t buckets, int64_t now_ms, bint has_containers,
                   size_t count_max) -> tuple[int, list[bytes]]:
-    """Looks through so many buckets of the index for what is_reapable; gives where to go on, 0 at the end, and the paths.
+    """Looks through so many buckets of the index for what is_due; gives where to go on, 0 at the end, and the paths.
     Containers are among them if they are asked for.
 
     It ends early, with a bucket, when there are `count_max` paths.  The writer's own look, between two writes."""
@@ -124,8 +124,7 @@ def find_reapable(Arena arena not None, uint64_t cursor, uint64_t buckets, int64
         ref = bucket[cursor]
         while ref:
             znode = <const znode_t *>arena_own(a, ref)
-            if (znode.ephemeral_owner and (has_containers or znode.ephemeral_owner != CONTAINER_OWNER)
-                    and is_reapable(a, ref, now_ms)):
+            if znode.is_reapable and (has_containers or owner_of(znode) != CONTAINER_OWNER) and is_due(a, ref, now_ms):
                 found.append(znode.path[:znode.path_size])
             ref = znode.hash_next
         cursor += 1

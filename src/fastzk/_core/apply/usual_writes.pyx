@@ -17,7 +17,7 @@ from fastzk._core.tree.namespace cimport (
 from fastzk._core.tree.paths cimport PATH_SIZE_MAX, SUFFIX_SIZE_MAX, name_is_plain, path_last_slash, path_parent_size
 from fastzk._core.tree.quota cimport quota_is_concerned
 from fastzk._core.tree.session_table cimport session_caller
-from fastzk._core.tree.znode cimport ACL_HEAD, STAT_SIZE, is_session_id, names_begin, path_hash, stat_store
+from fastzk._core.tree.znode cimport ACL_HEAD, STAT_SIZE, names_begin, path_hash, stat_store
 from libc.stdint cimport int32_t, uint32_t
 from libc.string cimport memcpy
 
@@ -150,7 +150,7 @@ cdef bint usual_create(arena_t *a, outbox_t *out, known_t *known, scratch_t *scr
     if flags & ~(CREATE_EPHEMERAL | CREATE_SEQUENTIAL):
         return False
     parent = find_parent(a, known, &f)
-    if parent is NULL or is_session_id(parent.ephemeral_owner) or not permits(a, parent, PERM_CREATE, session):
+    if parent is NULL or parent.is_ephemeral or not permits(a, parent, PERM_CREATE, session):
         return False
     if flags & CREATE_SEQUENTIAL:
         if tree_judge_create(a, known.parent, f.path, f.path_size, f.data_size, True, scratch.made, &scratch.made_size,

@@ -36,7 +36,7 @@ typedef uint32_t ref_t; /* an offset in the arena, in granules; 0 = none */
 
 #define GRANULE 8u
 #define ARENA_MAGIC 0x31616e6572417a46ull /* "FzArena1" */
-#define ARENA_VERSION 10u
+#define ARENA_VERSION 11u
 #define PAGE 4096u
 #define SIZE_CLASSES 128u
 #define ACL_SEGMENT 512u
@@ -122,19 +122,26 @@ static inline void time48_set(time48_t *time, uint64_t ms) {
     memcpy((char *)time + 4, &high, 2);
 }
 
-/* One znode.  Its path follows at `path`, path_size bytes, no terminator.  There are millions: each field has the room it needs. */
+/* One znode.  Its path follows at `path`, path_size bytes, no terminator.  There are millions: each field has the room it needs.
+ * Only one that is ephemeral or reapable has an owner: its block begins with those 8 bytes, a granule before its ref. */
 typedef struct {
     uint64_t czxid;
     uint64_t mzxid;
     uint64_t pzxid;
-    uint64_t ephemeral_owner; /* as stored; clients see it only of a plain ephemeral */
     time48_t ctime;
     time48_t mtime;
     int32_t version;
     int32_t cversion; /* children ever created; clients see 2 * cversion - child_count */
     int32_t aversion;
     ref_t parent;    /* 0 for the root */
-    uint32_t sibling; /* place in the parent's child list */
+    union {
+        struct {
+            uint32_t sibling : 30;     /* place in the parent's child list; an arena holds fewer znodes */
+            uint32_t is_ephemeral : 1; /* its owner is a session's id */
+            uint32_t is_reapable : 1;  /* its owner is the mark of a container, or a TTL */
+        };
+        uint32_t sibling_word;
+    };
     ref_t acl;
     ref_t data;
     uint32_t data_size; /* bytes, or NULL_DATA */
@@ -155,7 +162,12 @@ typedef struct {
     char path[];
 } znode_t;
 
-static_assert(offsetof(znode_t, path) == 92, "a znode's path follows its fields at 92");
+static_assert(offsetof(znode_t, path) == 84, "a znode's path follows its fields at 84");
+
+/* znode->sibling for a reader: loaded once, as by peek32(). */
+static inline uint32_t peek_sibling(const znode_t *znode) {
+    return (znode_t){.sibling_word = __atomic_load_n(&znode->sibling_word, __ATOMIC_RELAXED)}.sibling;
+}
 
 /* A parent's children, in no order; a child's place in it is its `sibling`. */
 typedef struct {

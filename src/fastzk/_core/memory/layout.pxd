@@ -41,6 +41,7 @@ cdef extern from "layout.h" nogil:
     size_t padded8(size_t size)
     uint64_t time48_ms(const time48_t *time)
     void time48_set(time48_t *time, uint64_t ms)
+    uint32_t peek_sibling(const znode_t *znode)
 
     ctypedef struct arena_header_t:
         uint64_t magic
@@ -120,7 +121,6 @@ cdef extern from "layout.h" nogil:
         uint64_t czxid
         uint64_t mzxid
         uint64_t pzxid
-        uint64_t ephemeral_owner
         time48_t ctime
         time48_t mtime
         int32_t version
@@ -128,6 +128,8 @@ cdef extern from "layout.h" nogil:
         int32_t aversion
         ref_t parent
         uint32_t sibling
+        bint is_ephemeral
+        bint is_reapable
         ref_t acl
         ref_t data
         uint32_t data_size

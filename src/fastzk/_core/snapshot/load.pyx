@@ -42,8 +42,9 @@ from fastzk._core.snapshot.records cimport (
 from fastzk._core.snapshot.record_reader cimport acl_is_vector, lend, name_is_possible, reader_t, take
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX, tree_find
 from fastzk._core.snapshot.load_index cimport filling_add, filling_begin, filling_free, filling_insert
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin, path_hash
-from libc.stdint cimport int32_t, uint8_t, uint16_t, uint32_t, uint64_t
+from fastzk._core.tree.znode cimport (
+    ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin, owner_of, path_hash, znode_begin, znode_block_size, znode_in)
+from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
 
@@ -356,7 +357,7 @@ cdef class SnapshotLoader:
         cdef uint32_t name_at = 1
         cdef uint32_t size
         cdef znode_t *znode
-        cdef ref_t ref
+        cdef ref_t block, ref
         if top is NULL:
             if self.has_root:
                 return b"a znode that belongs to no parent"
@@ -369,12 +370,11 @@ cdef class SnapshotLoader:
             size = name_at + record.name_size
             if size > PATH_BYTES_MAX:
                 return b"a path that is too long"
-        ref = arena_alloc(a, ZNODE_HEAD + size)
-        if ref == 0:
+        block = arena_alloc(a, znode_block_size(size, owner != 0))
+        if block == 0:
             return ARENA_IS_FULL
-        znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD + size)
-        memset(znode, 0, ZNODE_HEAD)
-        znode.path_size = <uint16_t>size
+        ref = znode_in(block, owner != 0)
+        znode = znode_begin(arena_change(a, block, znode_block_size(size, owner != 0)), size, owner)
         if top is NULL:
             self.root = ref
             self.has_root = True
@@ -394,7 +394,6 @@ cdef class SnapshotLoader:
         znode.pzxid = parent.pzxid
         znode.cversion = parent.cversion
         znode.aversion = aversion
-        znode.ephemeral_owner = owner
         znode.data_size = record.data_size
         znode.acl = self.use_vector(record.acl, IS_ACL)
         if znode.acl == 0:
@@ -411,11 +410,11 @@ cdef class SnapshotLoader:
             header.data_bytes += znode.data_size
         if child_count and not self.new_children(ref, znode, child_count):
             return ARENA_IS_FULL
-        if is_session_id(znode.ephemeral_owner):
-            if session_find(a, znode.ephemeral_owner) == 0:
+        if znode.is_ephemeral:
+            if session_find(a, owner_of(znode)) == 0:
                 return b"an ephemeral of no session"
             buffer_append(&self.ephemerals, &ref, sizeof(ref))
-        elif znode.ephemeral_owner:
+        elif znode.is_reapable:
             header.reapable_count += 1
         header.quota_count += quota_is_limits(znode.path, znode.path_size)
         header.data_bytes += znode.path_size
@@ -484,7 +483,7 @@ cdef class SnapshotLoader:
             return b"an ephemeral that is not there, or listed twice"
         session = <session_t *>arena_change(self.a, its_list[self.list_place].session, sizeof(session_t))
         znode = <znode_t *>arena_change(self.a, ref[number], ZNODE_HEAD)
-        if znode.ephemeral_owner != session.session_id:
+        if owner_of(znode) != session.session_id:
             return b"an ephemeral in the list of another session"
         znode.ephemeral_previous = self.list_last
         if self.list_last:

@@ -4,7 +4,7 @@ from fastzk._core.memory.arena cimport Arena, arena_header_t, pin_t
 from fastzk._core.memory.layout cimport buffer_t, ref_t, results_t, znode_t
 from fastzk._core.apply.late_entries cimport past_t
 from fastzk._core.memory.ref_map cimport ref_map_t
-from fastzk._core.tree.znode cimport ZNODE_HEAD
+from fastzk._core.tree.znode cimport OWNER_SIZE, ZNODE_HEAD
 from libc.stdint cimport uint32_t, uint64_t
 
 
@@ -50,7 +50,7 @@ cdef class SnapshotEncoder:
     cdef ref_t gathered         # whose parts of a large write are next
     cdef ref_t piece            # the next of them, 0 = the first
     cdef found_t found
-    cdef char znode_bytes[ZNODE_HEAD + PATH_BYTES_MAX + 5]       # the znode that is being encoded
+    cdef char znode_bytes[OWNER_SIZE + ZNODE_HEAD + PATH_BYTES_MAX + 5]      # the znode that is being encoded, behind its owner
 
     cpdef close(self)
     cdef void step(self) noexcept nogil

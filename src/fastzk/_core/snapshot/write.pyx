@@ -30,7 +30,7 @@ from fastzk._core.snapshot.records cimport (
     SESSION_HAS_RESULTS, ZNODE_CHANGED, ZNODE_GUARDED, ZNODE_OWNED, ZNODE_PARENT, changed_part_t, ephemerals_record_t,
     parent_part_t, part_record_t, past_record_t, result_record_t, room_part_t, session_record_t, vector_record_t, znode_record_t)
 from fastzk._core.tree.namespace cimport DATA_SIZE_MAX
-from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin, path_hash
+from fastzk._core.tree.znode cimport ACL_HEAD, LIST_HEAD, OWNER_SIZE, ZNODE_HEAD, block_of, has_owner, names_begin, path_hash
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
@@ -275,14 +275,14 @@ cdef class SnapshotEncoder:
         self.znode(ref, top.names_begin)
 
     cdef void znode(self, ref_t ref, uint32_t name_begins) noexcept nogil:
-        cdef znode_t *znode = <znode_t *>self.znode_bytes
-        cdef bint is_ephemeral
+        cdef znode_t *znode = <znode_t *>(self.znode_bytes + OWNER_SIZE)
         cdef frame_t frame
         cdef uint32_t acl
         if not self.read(ref, 0, znode, ZNODE_HEAD) or not self.read(ref, ZNODE_HEAD, znode.path, znode.path_size):
             return
-        is_ephemeral = is_session_id(znode.ephemeral_owner)
-        if is_ephemeral:
+        if has_owner(znode) and not self.read(block_of(ref, znode), 0, self.znode_bytes, OWNER_SIZE):
+            return
+        if znode.is_ephemeral:
             znode.children = znode.child_count = 0          # its session's list stands there
             ref_map_put_once(&self.ephemerals, ref)
             self.found.ephemerals += 1
@@ -321,7 +321,7 @@ cdef class SnapshotEncoder:
             record.flags |= ZNODE_CHANGED
         if znode.child_count or znode.cversion or znode.pzxid != znode.czxid:
             record.flags |= ZNODE_PARENT
-        if znode.ephemeral_owner:
+        if has_owner(znode):
             record.flags |= ZNODE_OWNED
         if znode.aversion:
             record.flags |= ZNODE_GUARDED
@@ -337,7 +337,7 @@ cdef class SnapshotEncoder:
             parent.child_count = znode.child_count
             buffer_append(&self.out, &parent, sizeof(parent))
         if record.flags & ZNODE_OWNED:
-            buffer_append(&self.out, &znode.ephemeral_owner, sizeof(znode.ephemeral_owner))
+            buffer_append(&self.out, <const char *>znode - OWNER_SIZE, OWNER_SIZE)
         if record.flags & ZNODE_GUARDED:
             buffer_append(&self.out, &znode.aversion, sizeof(znode.aversion))
         buffer_append(&self.out, znode.path + name_begins, record.name_size)
@@ -359,7 +359,7 @@ cdef class SnapshotEncoder:
                 digest_add(&found.digest_low, &found.digest_high, low, high)
             self.out.size += znode.data_size
         found.quotas += quota_is_limits(znode.path, znode.path_size)
-        found.reapables += znode.ephemeral_owner != 0 and not is_session_id(znode.ephemeral_owner)
+        found.reapables += znode.is_reapable
 
     cdef bint read_data(self, const znode_t *znode, char *to) noexcept nogil:
         cdef uint32_t left = znode.data_size

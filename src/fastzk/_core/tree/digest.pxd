@@ -5,7 +5,7 @@ the data changes.  It is the same on every node that applied the same entries.  
 
 from fastzk._core.memory.arena cimport arena_change_header, arena_own, arena_t
 from fastzk._core.memory.layout cimport FZ_ASSERT, FZ_DEBUG, acl_t, arena_header_t, hash_both, hash_bytes, mix64, time48_ms, znode_t
-from fastzk._core.tree.znode cimport PATH_SEED, is_session_id
+from fastzk._core.tree.znode cimport PATH_SEED, owner_of
 from libc.stdint cimport uint32_t, uint64_t
 
 
@@ -36,13 +36,13 @@ cdef inline void spread(uint64_t content, uint64_t hash, uint64_t *low, uint64_t
 
 
 cdef inline void stat_words(const znode_t *znode, uint32_t acl_hash, stat_words_t *words) noexcept nogil:
-    cdef uint32_t children = 0 if is_session_id(znode.ephemeral_owner) else znode.child_count
+    cdef uint32_t children = 0 if znode.is_ephemeral else znode.child_count
     words.word[0] = znode.czxid
     words.word[1] = znode.mzxid
     words.word[2] = znode.pzxid
     words.word[3] = time48_ms(&znode.ctime)
     words.word[4] = time48_ms(&znode.mtime)
-    words.word[5] = znode.ephemeral_owner
+    words.word[5] = owner_of(znode)
     words.word[6] = <uint64_t><uint32_t>znode.version << 32 | <uint32_t>znode.cversion
     words.word[7] = <uint64_t><uint32_t>znode.aversion << 32 | children
     words.word[8] = <uint64_t>acl_hash << 32 | znode.data_size

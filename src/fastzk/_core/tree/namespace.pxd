@@ -13,7 +13,6 @@ from fastzk._core.memory.layout cimport buffer_t, ref_t, znode_t
 from fastzk._core.tree.session_table cimport session_create, session_find, session_remove
 from fastzk._core.tree.walk cimport (
     tree_children, tree_children_before, tree_count_below, tree_ephemerals, tree_weigh_below)
-from fastzk._core.tree.znode cimport is_session_id
 from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
 
 

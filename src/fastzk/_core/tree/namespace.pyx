@@ -71,9 +71,10 @@ from fastzk._core.memory.prefetch cimport CHAINS_MAX, ahead_chains
 from fastzk._core.tree.large_data cimport ONE_BLOCK_MAX, data_free, data_store, large_copy
 from fastzk._core.tree.session_table cimport session_disown, session_find, session_own
 from fastzk._core.tree.znode cimport (
-    ACL_HEAD, LIST_HEAD, STAT_SIZE, TAG_SHIFT, ZNODE_HEAD, bucket_of, index_hash, is_session_id, path_hash, stat_store, tag_of)
-from libc.stdint cimport int32_t, int64_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memcpy, memset
+    ACL_HEAD, LIST_HEAD, STAT_SIZE, TAG_SHIFT, ZNODE_HEAD, block_of, bucket_of, has_owner, index_hash, is_session_id, path_hash,
+    stat_store, tag_of, znode_begin, znode_block_size, znode_in)
+from libc.stdint cimport int32_t, int64_t, uint32_t, uint64_t
+from libc.string cimport memcpy
 
 
 cdef enum:
@@ -112,7 +113,7 @@ cdef int tree_judge_create(arena_t *a, ref_t parent_ref, const char *path, uint3
     cdef uint32_t size = path_size
     if path_size > PATH_SIZE_MAX or (data_size != NULL_DATA and data_size > DATA_SIZE_MAX):
         return ERR_BAD_ARGUMENTS
-    if is_session_id(parent.ephemeral_owner):
+    if parent.is_ephemeral:
         return ERR_NO_CHILDREN_FOR_EPHEMERALS
     memcpy(made, path, path_size)
     if is_sequential:
@@ -137,25 +138,27 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
                             int64_t time_ms, ref_t *ref_made) noexcept nogil:
     cdef ref_t session = 0
     cdef ref_t data_ref = 0
+    cdef uint32_t size = znode_block_size(made_size, owner != 0)
+    cdef ref_t block
     cdef ref_t ref
     cdef znode_t *znode
     if is_session_id(owner):
         session = session_find(a, owner)
         if session == 0:
             return ERR_SESSION_EXPIRED
-    ref = arena_alloc(a, ZNODE_HEAD + made_size)
-    if ref == 0:
+    block = arena_alloc(a, size)
+    if block == 0:
         return ERR_SYSTEM
     if not data_store(a, data, data_size, &data_ref):
-        arena_free(a, ref, ZNODE_HEAD + made_size)
+        arena_free(a, block, size)
         return ERR_SYSTEM
     if not make_room_for_child(a, parent):       # last: an empty child list must not be left behind
         if data_ref:
             data_free(a, data_ref, data_size)
-        arena_free(a, ref, ZNODE_HEAD + made_size)
+        arena_free(a, block, size)
         return ERR_SYSTEM
-    znode = <znode_t *>arena_change(a, ref, ZNODE_HEAD + made_size)
-    memset(znode, 0, ZNODE_HEAD)
+    ref = znode_in(block, owner != 0)
+    znode = znode_begin(arena_change(a, block, size), made_size, owner)
     znode.czxid = znode.mzxid = znode.pzxid = zxid
     time48_set(&znode.ctime, time_ms)
     time48_set(&znode.mtime, time_ms)
@@ -163,12 +166,10 @@ cdef int tree_create_hashed(arena_t *a, ref_t parent, uint64_t parent_hash, cons
     znode.acl = acl
     znode.data = data_ref
     znode.data_size = data_size
-    znode.path_size = <uint16_t>made_size
     memcpy(znode.path, made, made_size)
     if session:
         session_own(a, session, ref, znode)
     elif owner:
-        znode.ephemeral_owner = owner
         arena_change_header(a).reapable_count += 1
     insert(a, ref, znode, made_hash)
     digest_put(a, znode, path_hash(made, made_size), True)
@@ -293,7 +294,7 @@ cdef int tree_judge_delete(arena_t *a, ref_t ref, int32_t version) noexcept nogi
         return ERR_BAD_ARGUMENTS
     if version != -1 and version != znode.version:
         return ERR_BAD_VERSION
-    return ERR_NOT_EMPTY if not is_session_id(znode.ephemeral_owner) and znode.child_count else ERR_OK
+    return ERR_NOT_EMPTY if not znode.is_ephemeral and znode.child_count else ERR_OK
 
 
 cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
@@ -302,9 +303,9 @@ cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
     digest_take(a, znode, path_hash(znode.path, znode.path_size), True)
     unlink_bucket(a, ref, znode, index_hash(znode.path, znode.path_size))
     remove_child(a, znode, zxid)
-    if is_session_id(znode.ephemeral_owner):
+    if znode.is_ephemeral:
         session_disown(a, znode)
-    elif znode.ephemeral_owner:
+    elif znode.is_reapable:
         header.reapable_count -= 1
     header.znode_count -= 1
     a.deleted_count += 1
@@ -313,7 +314,7 @@ cdef void tree_delete(arena_t *a, ref_t ref, uint64_t zxid) noexcept nogil:
         header.data_bytes -= znode.data_size
         data_free(a, znode.data, znode.data_size)
     acl_release(a, znode.acl)
-    arena_free(a, ref, ZNODE_HEAD + znode.path_size)
+    arena_free(a, block_of(ref, znode), znode_block_size(znode.path_size, has_owner(znode)))
     digest_check(a, zxid)
 
 
@@ -522,10 +523,8 @@ cdef int tree_format(arena_t *a) except -1:
     header.acl_open = acl_intern(a, everything, <uint32_t>len(everything))     # the header's own reference: it never goes
     header.root = arena_alloc(a, ZNODE_HEAD + 1)
     if header.acl_open and header.root:
-        root = <znode_t *>arena_change(a, header.root, ZNODE_HEAD + 1)
-        memset(root, 0, ZNODE_HEAD)
+        root = znode_begin(arena_change(a, header.root, ZNODE_HEAD + 1), 1, 0)
         root.acl = acl_intern(a, everything, <uint32_t>len(everything))
-        root.path_size = 1
         root.path[0] = c"/"
         insert(a, header.root, root, index_hash(root.path, root.path_size))
         digest_put(a, root, path_hash(root.path, root.path_size), True)

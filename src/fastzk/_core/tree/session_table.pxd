@@ -15,7 +15,7 @@ cdef void session_remove(arena_t *a, ref_t session) noexcept nogil
 cdef bint identities_are_valid(const char *vector, uint32_t size) noexcept nogil
 # Gives the session other identities (a valid vector of Id; size 0 is none).  False: the arena is full, nothing is changed.
 cdef bint session_identify(arena_t *a, ref_t session, const char *vector, uint32_t size) noexcept nogil
-# Makes a znode that is being created the session's newest ephemeral; takes one that is being deleted off its list.
+# Makes an ephemeral that is being created its session's newest; takes one that is being deleted off its list.
 cdef void session_own(arena_t *a, ref_t session, ref_t ref, znode_t *znode) noexcept nogil
 cdef void session_disown(arena_t *a, const znode_t *znode) noexcept nogil
 

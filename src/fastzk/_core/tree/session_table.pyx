@@ -10,7 +10,7 @@ from fastzk._core.memory.arena cimport arena_change, arena_change_header, arena_
 from fastzk._core.jute cimport jute_bytes, jute_int, jute_over, jute_t
 from fastzk._core.memory.layout cimport FZ_ASSERT, arena_header_t, ref_t, session_t, znode_t
 from fastzk._core.tree.session_results cimport results_end
-from fastzk._core.tree.znode cimport ZNODE_HEAD, is_session_id
+from fastzk._core.tree.znode cimport ZNODE_HEAD, is_session_id, owner_of
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
@@ -96,7 +96,6 @@ cdef bint session_identify(arena_t *a, ref_t ref, const char *vector, uint32_t s
 
 cdef void session_own(arena_t *a, ref_t session_ref, ref_t ref, znode_t *znode) noexcept nogil:
     cdef session_t *session = <session_t *>arena_change(a, session_ref, sizeof(session_t))
-    znode.ephemeral_owner = session.session_id
     znode.ephemeral_next = session.first_ephemeral
     if session.first_ephemeral:
         (<znode_t *>arena_change(a, session.first_ephemeral, ZNODE_HEAD)).ephemeral_previous = ref
@@ -106,7 +105,7 @@ cdef void session_own(arena_t *a, ref_t session_ref, ref_t ref, znode_t *znode) 
 
 
 cdef void session_disown(arena_t *a, const znode_t *znode) noexcept nogil:
-    cdef ref_t session_ref = session_find(a, znode.ephemeral_owner)
+    cdef ref_t session_ref = session_find(a, owner_of(znode))
     cdef session_t *session
     FZ_ASSERT(session_ref != 0)                  # Z9
     session = <session_t *>arena_change(a, session_ref, sizeof(session_t))

@@ -27,10 +27,11 @@ from fastzk._core.memory.layout cimport (
     buffer_be32,
     buffer_live,
     child_list_t,
+    peek_sibling,
     session_t,
     store_be32,
 )
-from fastzk._core.tree.znode cimport LIST_HEAD, ZNODE_HEAD, is_session_id, names_begin
+from fastzk._core.tree.znode cimport LIST_HEAD, ZNODE_HEAD, names_begin, owner_of
 from libc.string cimport memcmp
 
 cdef enum:
@@ -54,7 +55,7 @@ cdef int tree_children_before(arena_t *a, const znode_t *znode, uint32_t before,
     cdef uint32_t i
     cdef ref_t ref
     first[0] = 0
-    if is_session_id(peek64(&znode.ephemeral_owner)) or end == 0:
+    if znode.is_ephemeral or end == 0:
         buffer_be32(out, 0)
         return 0
     siblings = <const child_list_t *>arena_see(a, list_ref, LIST_HEAD + <uint64_t>end * sizeof(ref_t))
@@ -74,7 +75,7 @@ cdef int tree_children_before(arena_t *a, const znode_t *znode, uint32_t before,
             return -1
         size = peek16(&child.path_size)
         # With its parent and place checked no block counts twice: what is appended is never larger than the heap.
-        if (peek32(&child.parent) != parent or peek32(&child.sibling) != i or name > size
+        if (peek32(&child.parent) != parent or peek_sibling(child) != i or name > size
                 or arena_see(a, ref, ZNODE_HEAD + <uint64_t>size) == NULL):
             return -1
         buffer_be32(out, size - name)
@@ -99,7 +100,7 @@ cdef int tree_ephemerals(arena_t *a, ref_t session_ref, const char *prefix, uint
     buffer_be32(out, 0)
     while ref:
         znode = <const znode_t *>arena_see(a, ref, ZNODE_HEAD)
-        if znode == NULL or peek64(&znode.ephemeral_owner) != owner:
+        if znode == NULL or owner_of(znode) != owner:
             return -1
         path_size = peek16(&znode.path_size)
         if arena_see(a, ref, ZNODE_HEAD + <uint64_t>path_size) == NULL:
@@ -139,14 +140,14 @@ cdef int tree_weigh_below(arena_t *a, const znode_t *top, uint64_t sequence, uin
     cdef uint32_t steps = 0
     count[0] = bytes[0] = 0
     while True:
-        if not is_session_id(peek64(&znode.ephemeral_owner)) and peek32(&znode.child_count):
+        if not znode.is_ephemeral and peek32(&znode.child_count):
             parent = ref
             place = 0
         else:
             # The first ancestor, from here up, after which there is a next child.
             while ref != top_ref:
                 parent = peek32(&znode.parent)
-                place = peek32(&znode.sibling) + 1
+                place = peek_sibling(znode) + 1
                 znode = <const znode_t *>arena_see(a, parent, ZNODE_HEAD)
                 if znode == NULL:
                     return -1
@@ -181,6 +182,6 @@ cdef inline ref_t child_at(arena_t *a, const znode_t *parent, ref_t parent_ref, 
         return 0
     ref = peek32(&siblings.child[place])
     child = <const znode_t *>arena_see(a, ref, ZNODE_HEAD)
-    if child == NULL or peek32(&child.parent) != parent_ref or peek32(&child.sibling) != place:
+    if child == NULL or peek32(&child.parent) != parent_ref or peek_sibling(child) != place:
         return 0
     return ref

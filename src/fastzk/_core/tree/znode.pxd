@@ -1,7 +1,8 @@
 """What the modules of the tree share about a znode: the sizes of its parts, its hashes, whose ephemeral it is, its Stat."""
 
-from fastzk._core.memory.layout cimport NULL_DATA, hash_bytes, hash_even, store_be32, store_be64, time48_ms, znode_t
+from fastzk._core.memory.layout cimport NULL_DATA, hash_bytes, hash_even, ref_t, store_be32, store_be64, time48_ms, znode_t
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
+from libc.string cimport memset
 
 
 cdef extern from *:
@@ -12,9 +13,10 @@ cdef extern from *:
 
 cdef enum:
     # Bytes before the part of varying size; sizeof() would round up.
-    ZNODE_HEAD = 92
+    ZNODE_HEAD = 84
     ACL_HEAD = 16
     LIST_HEAD = 4
+    OWNER_SIZE = 8              # a granule
     STAT_SIZE = 68              # as clients get it
     TAG_SHIFT = 16              # bits of a hash below its tag
 
@@ -49,6 +51,40 @@ cdef inline bint is_session_id(uint64_t owner) noexcept nogil:
     return owner != 0 and owner != <uint64_t>1 << 63 and owner >> 56 != 0xff
 
 
+cdef inline bint has_owner(const znode_t *znode) noexcept nogil:
+    return znode.is_ephemeral or znode.is_reapable
+
+
+# As stored, 0 for none; clients see it only of a plain ephemeral.  What stands before any block is in the arena: a reader may look.
+cdef inline uint64_t owner_of(const znode_t *znode) noexcept nogil:
+    return (<const uint64_t *>znode - 1)[0] if has_owner(znode) else 0
+
+
+cdef inline uint32_t znode_block_size(uint32_t path_size, bint is_owned) noexcept nogil:
+    return (OWNER_SIZE if is_owned else 0) + ZNODE_HEAD + path_size
+
+
+# The ref of the znode in a block, and the block of a znode.
+cdef inline ref_t znode_in(ref_t block, bint is_owned) noexcept nogil:
+    return block + is_owned
+
+
+cdef inline ref_t block_of(ref_t ref, const znode_t *znode) noexcept nogil:
+    return ref - has_owner(znode)
+
+
+# Makes a block a znode that has its owner and the size of its path, and zeros for all else.
+cdef inline znode_t *znode_begin(void *block, uint32_t path_size, uint64_t owner) noexcept nogil:
+    cdef znode_t *znode = <znode_t *>(<uint64_t *>block + (owner != 0))
+    memset(znode, 0, ZNODE_HEAD)
+    znode.path_size = <uint16_t>path_size
+    if owner:
+        (<uint64_t *>block)[0] = owner
+        znode.is_ephemeral = is_session_id(owner)
+        znode.is_reapable = not znode.is_ephemeral
+    return znode
+
+
 # The bucket of a hash in an index of 2^level buckets, of which the first `split` are split in two.
 cdef inline uint64_t bucket_of(uint64_t level, uint64_t split, uint32_t hash) noexcept nogil:
     cdef uint64_t bucket = hash & ((<uint64_t>1 << level) - 1)
@@ -57,7 +93,7 @@ cdef inline uint64_t bucket_of(uint64_t level, uint64_t split, uint32_t hash) no
 
 # Its Stat as a client sees it, into STAT_SIZE bytes.
 cdef inline void stat_store(const znode_t *znode, char *at) noexcept nogil:
-    cdef bint is_ephemeral = is_session_id(znode.ephemeral_owner)
+    cdef bint is_ephemeral = znode.is_ephemeral
     cdef uint32_t children = 0 if is_ephemeral else znode.child_count
     store_be64(at, znode.czxid)
     store_be64(at + 8, znode.mzxid)
@@ -66,7 +102,7 @@ cdef inline void stat_store(const znode_t *znode, char *at) noexcept nogil:
     store_be32(at + 32, <uint32_t>znode.version)
     store_be32(at + 36, 2 * <uint32_t>znode.cversion - children)
     store_be32(at + 40, <uint32_t>znode.aversion)
-    store_be64(at + 44, znode.ephemeral_owner if is_ephemeral else 0)
+    store_be64(at + 44, owner_of(znode) if is_ephemeral else 0)
     store_be32(at + 52, 0 if znode.data_size == NULL_DATA else znode.data_size)
     store_be32(at + 56, children)
     store_be64(at + 60, znode.pzxid)
