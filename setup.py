@@ -23,6 +23,7 @@ import sysconfig
 from pathlib import Path
 
 from Cython.Build import cythonize
+from Cython.Compiler import Code
 from setuptools import Extension, setup
 
 if sys.version_info < (3, 15):  # noqa: UP036  (pip looks at requires-python only when Cython is through)
@@ -66,6 +67,23 @@ DENSE = ["-O2", "-fno-align-jumps", "-fno-align-labels", "-fno-align-loops", "-W
 OF_PYTHON = ["-Wno-sign-compare", *(DENSE if MODE == "release" else [])]
 COLD_ERRORS = SOURCE / "fastzk" / "_core" / "cold_errors.h"
 COLD_START = SOURCE / "fastzk" / "_core" / "cold_start.h"
+# Cython makes each field of a dataclass by a call, and first asks `inspect` which of its keywords this Python takes: a twentieth of
+# a node's start, and a megabyte.  Here that is asked only if not all of them are taken.
+ASKS_INSPECT = '    inspect = PyImport_ImportModule("inspect");\n'
+TRIES_FIRST = """\
+    result = PyObject_Call(callable, EMPTY(tuple), kwds);
+    if (result || !PyErr_ExceptionMatches(PyExc_TypeError)) return result;
+    PyErr_Clear();
+"""
+
+
+def read_utilities(name: str) -> list[str]:
+    """The lines of one of Cython's own files of C."""
+    text = "".join(Code.read_utilities_from_utility_dir(name))
+    return (text.replace(ASKS_INSPECT, TRIES_FIRST + ASKS_INSPECT) if name == "Dataclasses.c" else text).splitlines(keepends=True)
+
+
+Code.read_utilities_hook = read_utilities
 
 
 def check_compiler() -> None:

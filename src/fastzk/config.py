@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import field, fields, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fastzk import addresses, defs, limits
 from fastzk.addresses import Address as Address
 from fastzk.addresses import AddressError
+from fastzk.frozen import frozen
 
 
 class ConfigError(ValueError):
@@ -71,7 +72,7 @@ def option(name: str, default: bool | int | str, text: str, group: str = "", **m
     return field(default=default, metadata={"option": Option(name, default, text, group, **more)})
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TlsConfig:
     """A port inside TLS."""
 
@@ -92,7 +93,7 @@ class HttpPort(NamedTuple):
     is_secure: bool  # inside TLS
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NodeConfig:
     """Everything a node is started with."""
 

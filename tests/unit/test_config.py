@@ -353,7 +353,17 @@ def test_what_an_engine_has_no_use_for_is_not_imported_before_it_runs() -> None:
     """Each of these would stay in the memory of a node's processes, and lengthen each start."""
     program = "import sys, fastzk.node.engine.engine, fastzk.node.main as main; main.parse_arguments([]); print(*sys.modules)"
     imported = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split()
-    assert not {"base64", "ctypes", "datetime", "fastzk.paths", "numpy", "shutil", "ssl", "zmq"} & set(imported)
+    assert not {"base64", "ctypes", "datetime", "fastzk.paths", "inspect", "numpy", "shutil", "ssl", "zmq"} & set(imported)
+
+
+def test_a_node_makes_no_frozen_dataclass_the_slow_way() -> None:
+    """Each would lengthen its start by half a millisecond more than with `frozen`."""
+    program = """if True:
+        import dataclasses, fastzk.node.engine.engine, fastzk.node.main, fastzk.node.worker.worker
+        for each in filter(dataclasses.is_dataclass, object.__subclasses__()):
+            if each.__dataclass_params__.frozen and hasattr(each.__init__, "__code__"):  # else Cython has made it
+                print(each)"""
+    assert subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout == ""
 
 
 def test_what_only_the_engine_or_workers_need_is_imported_after_its_fork() -> None:

@@ -10,10 +10,12 @@ can decide without the other; the third membership begins when that is committed
 alone (Ongaro, 4.3).
 """
 
-from dataclasses import dataclass, field
+from dataclasses import field
+
+from fastzk.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Membership:
     """The nodes of an ensemble.  Raises ValueError for one that cannot be."""
 

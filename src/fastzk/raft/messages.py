@@ -15,6 +15,7 @@ from dataclasses import dataclass
 
 import cython
 
+from fastzk.frozen import frozen
 from fastzk.raft.membership import Membership
 
 # An epoch is the upper half of a zxid, which clients read as a signed number of 64 bits.
@@ -60,7 +61,7 @@ class Range:
         return len(self.payload)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Vote:
     """Asks for a vote in `epoch`.  A pre-vote asks only whether one would be given: it begins no epoch."""
 
@@ -76,7 +77,7 @@ class Vote:
     directory: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class VoteReply:
     """A granted pre-vote carries the epoch that was asked for, every other reply the sender's own epoch."""
 
@@ -146,7 +147,7 @@ class Synced:
     directory: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class TimeoutNow:
     """The leader of `epoch` asks the receiver, whose log is level with its own, to take over at once."""
 

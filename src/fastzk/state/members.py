@@ -23,11 +23,12 @@ specification, /zookeeper/config) is ZooKeeper's and is written here, read in st
 
 import re
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Literal, NamedTuple
 
 from fastzk import limits
 from fastzk.addresses import Address, AddressError
+from fastzk.frozen import frozen
 from fastzk.raft.membership import Membership
 
 Role = Literal["voter", "observer", "learner", "leaving"]
@@ -59,7 +60,7 @@ class Asker(NamedTuple):
     connection: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Member:
     """One node of the ensemble."""
 
@@ -75,7 +76,7 @@ class Member:
     directory: int = 0
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Members:
     """All members.  Raises MembersError when they cannot be an ensemble."""
 

@@ -18,12 +18,13 @@ Rule: what cannot be read is told apart from what makes no sense, since the perm
 does.  Rule: a member's ensemble address never changes: others may be on their way to the old one; remove it, then add it."""
 
 import re
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple
 
 from fastzk import limits
 from fastzk.config import Address
 from fastzk.errors import ErrorCode
+from fastzk.frozen import frozen
 from fastzk.state.members import Asker, Member, Members, MembersError, Role
 from fastzk.wire.jute import BUFFER, LONG, RecordError, decode_fields
 
@@ -44,7 +45,7 @@ class ReconfigError(ValueError):
         self.code = code
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Reconfig:
     """A request, taken apart."""
 

@@ -67,7 +67,7 @@ class IdentityError(Exception):
     """This directory cannot be used by this node; the message is one line that says which and why."""
 
 
-@dataclass(slots=True)
+@dataclass
 class Identity:
     """Whose a directory is."""
 

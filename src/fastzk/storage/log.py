@@ -17,6 +17,7 @@ from typing import NamedTuple
 import cython
 
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
+from fastzk.frozen import frozen
 from fastzk.limits import BLOCKS_IN_FLIGHT_MAX, REPLAY_BYTES, SEGMENT_BYTES_MAX
 from fastzk.raft.membership import Membership
 from fastzk.raft.messages import Payload, Range
@@ -270,7 +271,7 @@ def _seal(disk: Disk, directory: str, found: Scan) -> None:
         file.close()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class _Cut:
     """The log is to end here; is_restart: and to hold nothing, going on from here."""
 

@@ -14,9 +14,10 @@ Rules:
 A loss is what may take back a promise: entries that were acknowledged, the epoch, the vote.  A torn tail, a damaged snapshot with
 an older one and all of the log behind it, and a damaged segment that a right snapshot covers are none."""
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from fastzk._core.apply.blocks import block_checksum
+from fastzk.frozen import frozen
 from fastzk.storage.checked import TextDamaged
 from fastzk.storage.damaged_files import DamagedFiles
 from fastzk.storage.disk import Disk
@@ -44,7 +45,7 @@ class RecoveryRefused(Exception):  # noqa: N818
         self.damage = damage
 
 
-@dataclass(slots=True)
+@frozen
 class Recovered:
     """What a node begins with."""
 

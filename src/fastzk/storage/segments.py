@@ -20,6 +20,7 @@ from dataclasses import dataclass, field, replace
 import cython
 
 from fastzk._core.apply.blocks import BlockDamaged, BlockInfo, check
+from fastzk.frozen import frozen
 from fastzk.storage._columns import add_block
 from fastzk.storage._scan import take_records
 from fastzk.storage._tail import fnv1a
@@ -215,7 +216,7 @@ class BlockIndex:
             del column[:start]
 
 
-@dataclass(slots=True)
+@frozen
 class Cut:
     """A torn tail: what recovery takes away."""
 
@@ -232,7 +233,7 @@ class Cut:
         return f"{self.file}: offset {self.offset}: {tail}: {self.reason}"
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class Scan:
     """What a log directory holds."""
 

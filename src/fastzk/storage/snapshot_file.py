@@ -11,12 +11,13 @@ import errno
 import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from xxhash import xxh3_64, xxh3_64_intdigest
 
 from fastzk import limits
 from fastzk._core.snapshot.write import SnapshotState
+from fastzk.frozen import frozen
 from fastzk.storage.disk import File
 from fastzk.storage.segments import End
 
@@ -61,7 +62,7 @@ def reading(path: str, offset: int) -> Iterator[None]:
         raise SnapshotDamaged(path, offset, "cannot be read from the disk (EIO)") from error
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SnapshotMeta:
     """What a snapshot's header says."""
 

@@ -19,8 +19,9 @@ The text, under storage/checked.py's line, one fact a line:
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
+from fastzk.frozen import frozen
 from fastzk.state.founding import SoundState
 from fastzk.storage.checked import CheckedText, TextDamaged
 from fastzk.storage.disk import Disk
@@ -35,7 +36,7 @@ _FACTS = re.compile(
 )
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Soundness:
     """What DATA/soundness says."""
 

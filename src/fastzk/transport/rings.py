@@ -4,13 +4,13 @@ Rule: all of it is made before the first fork.  A worker that is started anew ta
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from fastzk.frozen import frozen
 from fastzk.storage.shm import create_shared, map_shared
 from fastzk.transport._ring import BYTES, Ring
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class SharedRings:
     """Descriptors, inherited by the processes."""
 

@@ -30,6 +30,7 @@ from dataclasses import dataclass
 import cython
 
 from fastzk._core.apply.blocks import BlockDamaged, count_entries
+from fastzk.frozen import frozen
 from fastzk.raft.making import make_append, make_reply, make_synced
 from fastzk.raft.messages import Append, AppendReply, Message, Synced, TimeoutNow, Vote, VoteReply
 from fastzk.state.founding import SoundState
@@ -84,19 +85,19 @@ def make_forward(count: int, entries: bytes, epoch: int) -> Forward:
     return made
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Touch:
     """Sessions that a node has heard of since it last said so."""
 
     session_ids: bytes  # u64 each
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Resend:
     """Forwarded writes were lost on the link."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Committed:
     """The leader's answer to a question for what is committed."""
 
@@ -104,7 +105,7 @@ class Committed:
     index: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Present:
     """The sender is there."""
 

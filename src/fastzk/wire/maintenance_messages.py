@@ -14,8 +14,8 @@ Rule: whatever arrives is checked here; what does not make sense raises ValueErr
 
 import struct
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from fastzk.frozen import frozen
 from fastzk.wire.clock_messages import Clock, decode_clock, encode_clock
 
 CARE_FIRST = 64
@@ -34,7 +34,7 @@ _PIECE = struct.Struct("<BQQ")
 _LOAD = struct.Struct("<BBI")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Rejoin:
     """An unsound node asks the leader for an entry that proves it level."""
 
@@ -42,7 +42,7 @@ class Rejoin:
     directory: int = 0  # of the node that asks; not in the message: the link knows it
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Sample:
     """A sample of the sender's digest (_core/tree/digest_samples.pxd)."""
 
@@ -51,7 +51,7 @@ class Sample:
     chain: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Offer:
     """A snapshot of the sender."""
 
@@ -60,7 +60,7 @@ class Offer:
     checksum: int  # of its header: which snapshot it is
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Ask:
     """A piece of a snapshot is wanted."""
 
@@ -69,7 +69,7 @@ class Ask:
     size: int  # bytes
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Piece:
     """A piece of a snapshot; empty when the sender no longer has it."""
 
@@ -78,7 +78,7 @@ class Piece:
     data: bytes
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Load:
     """How many clients the sender has (docs/internals/placement.md)."""
 

@@ -39,7 +39,7 @@ class Server(Protocol):
     def life(self, slot: int) -> int: ...
 
 
-@dataclass(slots=True)
+@dataclass(eq=False, repr=False)
 class _List:
     """A word whose answer is being made."""
 

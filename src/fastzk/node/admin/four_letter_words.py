@@ -9,9 +9,9 @@ What lists connections, sessions or watches needs what other processes know: lis
 gtmk tells the mask that a ZooKeeper begins with, and stmk leaves it so."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
 from typing import ClassVar
 
+from fastzk.frozen import frozen
 from fastzk.node.admin.counters import ARENA, COUNTERS, ENGINE, FOREIGN, HEARD, LOOP, WORKER, Counter
 from fastzk.node.admin.four_letter_lists import (
     Gathered,
@@ -37,7 +37,7 @@ TRACE_MASK = "306"
 _PEER_STATES = {"leader": "leading", "follower": "following", "observer": "observing"}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class NodeFacts:
     """What the words tell of a node at one moment."""
 

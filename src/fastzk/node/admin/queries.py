@@ -21,8 +21,8 @@ import os
 import socket
 import struct
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
 
+from fastzk.frozen import frozen
 from fastzk.storage.shm import create_shared
 
 # The engine's name; workers have their own.
@@ -42,7 +42,7 @@ _SIZE = struct.Struct("<I")
 logger = logging.getLogger("fastzk.asks")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Question:
     """What another process wants to know, or to have done."""
 
@@ -51,7 +51,7 @@ class Question:
     what: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Answer:
     """What another process has said to a question of ours."""
 

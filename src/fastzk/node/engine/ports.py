@@ -10,11 +10,12 @@
 Rule: time and randomness come in too, so that a run is fixed by what comes in (node/engine/core.py)."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from random import Random
 from typing import Protocol
 
 from fastzk.config import Address
+from fastzk.frozen import frozen
 from fastzk.limits import ELECTION_TICKS, PENDING_BYTES_MAX
 from fastzk.node.engine.disk_tasks import TaskThread
 from fastzk.node.engine.snapshots import SnapshotPace, SnapshotRun
@@ -105,7 +106,7 @@ def real_snapshot_run(job: SnapshotJob) -> SnapshotThread:
     return thread
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class World:
     """The ports of one engine."""
 

@@ -1,13 +1,13 @@
 """What the supervisor hands to the engine."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from fastzk.config import NodeConfig
+from fastzk.frozen import frozen
 from fastzk.transport.rings import SharedRings
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class EngineSetup:
     """What the supervisor hands to the engine: file descriptors are inherited."""
 

@@ -23,7 +23,7 @@ class Remark(NamedTuple):
     text: str
 
 
-@dataclass(slots=True)
+@dataclass
 class ZooCfg:
     """What a file comes to."""
 

@@ -12,11 +12,11 @@ ACLs tell what that is worth.  Only the operator's own digest is compared, in co
 import base64
 import logging
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass
 
 from fastzk.data import Id
 from fastzk.defs import OpCode
 from fastzk.errors import ErrorCode
+from fastzk.frozen import frozen
 from fastzk.node.security.hashes import compare_digest, hasher
 from fastzk.node.security.sasl import NONCE_BYTES, DigestServer, SaslFailed
 from fastzk.wire.jute import BUFFER, INT, RecordError, decode_fields
@@ -27,7 +27,7 @@ EXCHANGES_MAX = 4096
 logger = logging.getLogger("fastzk.worker")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class Verdict:
     """What a client is answered, and who it has proved to be."""
 

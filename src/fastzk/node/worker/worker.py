@@ -16,7 +16,7 @@ import signal
 import socket
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from types import FrameType
 
 from fastzk import defs, limits
@@ -25,6 +25,7 @@ from fastzk._core.tree.reads import answer
 from fastzk.config import ConfigError, TlsConfig
 from fastzk.data import Id
 from fastzk.defs import OpCode
+from fastzk.frozen import frozen
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.dispatcher import Dispatcher
 from fastzk.node.admin.node_status import NodeStatus
@@ -64,7 +65,7 @@ _SUPER = IDS.encode([Id("super", "")])
 logger = logging.getLogger("fastzk.worker")
 
 
-@dataclass(frozen=True, slots=True)
+@frozen
 class WorkerConfig:
     """What the supervisor hands to a worker; descriptors are inherited."""
 
