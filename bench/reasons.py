@@ -58,7 +58,7 @@ REASONS = {
         "mostly wait for its lock, so the recipe's own lines count. Next: these compiled."
     ),
     "memory": (
-        "A znode with a path of 20 characters and 100 bytes of data takes 226 bytes of the arena: 112 for itself, 104 for its "
+        "A znode with a path of 20 characters and 100 bytes of data takes 216 bytes of the arena: 104 for itself, 104 for its "
         "data, the rest is the index and its place among the children. What is above that is the process, some 29 MB, a part "
         "of which is code that it shares with others. Next: fewer modules in an engine."
     ),
