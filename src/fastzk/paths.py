@@ -13,6 +13,7 @@ from fastzk.errors import InvalidPathError
 from fastzk.limits import PATH_BYTES_MAX
 
 _UTF8_BYTES_MAX = 3  # of one character that is allowed
+_SHOWN_MAX = 200  # characters of a path in a message
 _FORBIDDEN = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\uf8ff\ufff0-\U0010ffff]")
 # What makes a path other than plain; a path without it is valid as it is when it begins with a slash.
 _SUSPICIOUS = re.compile("//|/\\.{1,2}(?:/|$)|/$|" + _FORBIDDEN.pattern)
@@ -24,7 +25,8 @@ def validate(path: str, is_sequential: bool = False) -> None:
     Raises InvalidPathError, which names the rule."""
     fault = path_fault(path + "0" if is_sequential else path)
     if fault:
-        raise InvalidPathError(f"{fault}: {path!r}")
+        shown = repr(path) if len(path) <= _SHOWN_MAX else f"{path[:_SHOWN_MAX]!r}... ({len(path):,} characters)"
+        raise InvalidPathError(f"{fault}: {shown}")
 
 
 def path_fault(path: str) -> str | None:

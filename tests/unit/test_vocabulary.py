@@ -182,3 +182,9 @@ def test_join_and_split() -> None:
     assert paths.join("/") == "/"
     assert [paths.split(path) for path in ("/", "/a", "/a/b")] == [("/", ""), ("/", "a"), ("/a", "b")]
     assert [paths.parent_of(path) for path in ("/", "/a", "/a/b")] == ["/", "/", "/a"]
+
+
+def test_a_path_that_is_too_long_is_told_by_its_beginning_and_its_length() -> None:
+    with pytest.raises(errors.InvalidPathError) as refused:
+        paths.validate("/" + "é" * 3000)
+    assert str(refused.value) == f"a path has at most 4096 bytes: '/{'é' * 199}'... (3,001 characters)"
