@@ -3,7 +3,7 @@
  * Rules: fixed widths, little-endian, offsets and never pointers; one writer per cache line; whoever changes a
  * structure changes its static_assert, the format document and, for what is stored, the version.
  *
- * The arena is one memory region.  A ref is an offset in granules of 16 bytes; 0 is none.  The engine is its only
+ * The arena is one memory region.  A ref is an offset in granules of 8 bytes; 0 is none.  The engine is its only
  * writer (Z7); readers map it read-only, take no lock, and check the sequence counter afterwards (arena.pxd). */
 #ifndef FASTZK_LAYOUT_H
 #define FASTZK_LAYOUT_H
