@@ -4,15 +4,19 @@ Method: sockets of libzmq over loopback at the other end, and bare ones for what
 
 import random
 import socket
+import ssl
 import struct
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 import zmq
 
+from fastzk.transport._tls import TlsEnd
 from fastzk.transport._waiter import Waiter
 from fastzk.transport._zmtp import Connection
+from support.node_certificates import NodeFiles, Signer
 
 WAIT_S = 10.0
 BYTES_MAX = 8 << 20
@@ -196,6 +200,80 @@ def test_a_message_is_whole_wherever_the_kernel_stops_taking_it(
     other.close()
     assert not one.send(b"head", [bytes(10_000)])
     assert one.fault == "Broken pipe"
+    one.close()
+
+
+def tls_ends(directory: Path) -> tuple[TlsEnd, TlsEnd]:
+    """Of who calls, and of who is called."""
+    signer = Signer()
+    files = NodeFiles(directory, signer.sign("127.0.0.1"), [signer])
+    caller, called = ssl.create_default_context(cafile=files.authorities), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    caller.check_hostname = False
+    called.load_cert_chain(files.certificate, files.key)
+    return TlsEnd(caller, is_server=False), TlsEnd(called, is_server=True)
+
+
+@pytest.fixture(params=["clear", "inside TLS"])
+def linked(
+    ends: tuple[socket.socket, socket.socket], tmp_path: Path, request: pytest.FixtureRequest
+) -> Iterator[tuple[Connection, Connection]]:
+    """Two that are ready; the kernel holds some 400 KB of what the first one sends."""
+    ends[0].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 200 << 10)
+    secrets = (None, None) if request.param == "clear" else tls_ends(tmp_path)
+    one, other = (
+        Connection(end.detach(), Waiter(), socket_type=socket_type, message_bytes_max=BYTES_MAX, tls=tls)
+        for end, socket_type, tls in zip(ends, ("DEALER", "ROUTER"), secrets, strict=True)
+    )
+    while not (one.is_ready and other.is_ready):
+        assert one.receive() + other.receive() == []
+        assert (one.fault, other.fault) == (None, None)
+    yield one, other
+    one.close()
+    other.close()
+
+
+def test_a_large_block_that_has_arrived_is_given_at_once(linked: tuple[Connection, Connection]) -> None:
+    one, other = linked
+    block = random.Random(1).randbytes(300_000)
+    assert one.send(b"head", [block])
+    assert not one.wants_room
+    assert other.receive() == [[b"head", block]]
+
+
+def test_blocks_of_any_size_are_whole_while_more_are_behind_them(linked: tuple[Connection, Connection]) -> None:
+    one, other = linked
+    chance = random.Random(2)
+    for _ in range(60):
+        sent = [[b"head", chance.randbytes(int(2 ** chance.uniform(0, 19.5)))] for _ in range(5)]
+        assert all(one.send(head, [block]) for head, block in sent)
+        heard: Messages = []
+        while len(heard) < len(sent):
+            heard += other.receive()
+            one.receive()
+            assert (one.fault, other.fault) == (None, None)
+        assert heard == sent
+
+
+def test_what_is_whole_is_heard_though_the_sender_ends_amid_the_next(linked: tuple[Connection, Connection]) -> None:
+    one, other = linked
+    with socket.fromfd(one.fd, socket.AF_UNIX, socket.SOCK_STREAM) as narrow:
+        narrow.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 30_000)
+    assert one.send(b"head", [b"whole"])
+    assert one.send(b"head", [bytes(300_000)])
+    one.close()
+    assert other.receive() == [[b"head", b"whole"]]
+    assert other.fault == "the other side has closed it"
+
+
+def test_a_stranger_is_read_a_little_at_a_time(ends: tuple[socket.socket, socket.socket]) -> None:
+    ours, theirs = ends
+    with ours.dup() as unread:
+        one = Connection(ours.detach(), Waiter(), socket_type="ROUTER", message_bytes_max=BYTES_MAX, taken_bytes_max=64 << 10)
+        said = GREETING + READY + b"\x02" + (60_000).to_bytes(8) + bytes(60_000)
+        theirs.sendall(said)
+        assert one.receive() == []
+        assert len(unread.recv(len(said), socket.MSG_PEEK | socket.MSG_DONTWAIT)) == len(said) - (4 << 10)
+        assert one.receive() == [[bytes(60_000)]]
     one.close()
 
 

@@ -66,12 +66,16 @@ cdef class TlsEnd:
     cdef int unseal(self, const char *at, size_t size, buffer_t *plain) except -1:
         """Appends to `plain` what these bytes and those before them make."""
         cdef size_t count
+        cdef bint is_in_place
         self.feed(given(at, size))
         if not self.is_open:
             self.shake_hands()
         while self.is_open:
+            # The buffer is not made larger for that: there may be one for each of many clients.
+            is_in_place = size > SMALL_BYTES and plain.capacity - plain.size >= RECORD_BYTES
+            view = PyMemoryView_FromMemory(plain.data + plain.size, RECORD_BYTES, PyBUF_WRITE) if is_in_place else RECORD_VIEW
             try:
-                count = self.decrypt(RECORD_BYTES, RECORD_VIEW)
+                count = self.decrypt(RECORD_BYTES, view)
             except OSError as error:
                 if error.errno != WANT_READ:
                     raise
@@ -79,7 +83,10 @@ cdef class TlsEnd:
             if not count:
                 self.has_ended = True
                 break
-            buffer_append(plain, RECORD, count)
+            if is_in_place:
+                plain.size += count
+            else:
+                buffer_append(plain, RECORD, count)
             # That was a whole record.  Who asks for more than there is gets an error, which costs more than a small message.
             if not self.incoming.pending:
                 break

@@ -11,7 +11,7 @@ cdef enum:
     KEPT_BYTES = 4 << 20        # a buffer that has grown larger is given back when it is empty
     PART_BYTES = 64             # what a part costs besides its bytes
     SMALL_BYTES = 4 << 10       # the same of who may not send much; a PING is passed over when more than that waits to leave
-    SEALED_BYTES = 64 << 10    # encrypted at a time
+    SEALED_BYTES = 256 << 10    # encrypted at a time: a usual block leaves in one piece, and wakes the other side once
 
     GREETING_BYTES = 64
     FRAME_MORE = 1
@@ -63,7 +63,8 @@ cdef class Connection:
     cdef void put(self, int flags, const void *at, size_t size) noexcept
     cdef void put_head(self, int flags, size_t size) noexcept
     cdef int send_last(self, const char *at, size_t size) except -1
-    cdef int read_more(self) except -1
+    cdef bint is_trusted(self) noexcept
+    cdef int read_more(self, list messages) except -1
     cdef size_t read(self, char *at, size_t size) except? 0
     cdef int read_sealed(self, size_t size) except -1
     cdef int take_sealed(self, const char *at, size_t size) except -1

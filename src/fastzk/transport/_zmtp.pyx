@@ -184,9 +184,9 @@ cdef class Connection:
             return messages
         if self.wants_room:
             self.flush()
-        self.read_more()
-        while self.take_frame(messages) if self.is_greeted else self.take_greeting():
-            pass
+        self.read_more(messages)
+        if self.need and self.fault is None and self.is_trusted():
+            self.read_more(messages)    # the rest of a large frame is mostly there, and its owner is spared a turn
         return messages
 
     cdef bint has_room(self) noexcept:
@@ -275,14 +275,21 @@ cdef class Connection:
 
     # ---- from the kernel
 
-    cdef int read_more(self) except -1:
-        cdef size_t size = READ_BYTES if self.taken_bytes_max == self.message_bytes_max else SMALL_BYTES
+    cdef bint is_trusted(self) noexcept:
+        return self.taken_bytes_max == self.message_bytes_max
+
+    cdef int read_more(self, list messages) except -1:
+        """And takes what is whole then."""
+        cdef size_t size = READ_BYTES if self.is_trusted() else SMALL_BYTES
         if not buffer_live(&self.got) and self.got.capacity > KEPT_BYTES:
             buffer_free(&self.got)
         if self.tls is not None:
-            return self.read_sealed(size)
-        size = max(size, self.need)
-        self.got.size += self.read(buffer_room(&self.got, size), size)
+            self.read_sealed(size)
+        else:
+            size = max(size, self.need)
+            self.got.size += self.read(buffer_room(&self.got, size), size)
+        while self.take_frame(messages) if self.is_greeted else self.take_greeting():
+            pass
         return 0
 
     cdef size_t read(self, char *at, size_t size) except? 0:
