@@ -98,6 +98,7 @@ def test_an_error_makes_a_run_worthless_and_is_named() -> None:
     assert result.first_error == -101
     assert result.errors > 100
     assert f"{result.errors} errors, the first NO_NODE (-101) of {result.first_error_operation}" in result.describe_faults()
+    assert "; 1,500 requests still unanswered long after the end" in replace(result, unanswered=1500).describe_faults()
     assert result.first_error_operation in ("get", "set")
 
 

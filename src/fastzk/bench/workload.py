@@ -138,7 +138,9 @@ class Result:
         if self.disorders:
             told.append(f"{self.disorders:,} replies out of order")
         if self.unanswered:
-            told.append(f"{self.unanswered:,} requests never answered")
+            told.append(
+                f"{self.unanswered:,} requests still unanswered long after the end (too much under way? try a smaller --window)"
+            )
         return "; ".join(told)
 
 
