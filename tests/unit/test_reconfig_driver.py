@@ -369,6 +369,28 @@ def test_a_client_that_came_back_is_answered_over_its_new_connection() -> None:
     assert [err for _, err in story.twin.answers] == [ErrorCode.RECONFIG_IN_PROGRESS, 0]
 
 
+@pytest.mark.parametrize("attach_zxid", [11, 12], ids=["in a new round", "over a new connection"])
+def test_a_copy_that_waits_beside_its_request_is_no_other_change(attach_zxid: int) -> None:
+    story = Story()
+    entry = reconfig_entry(body([spec(4)]))
+    story.driver.take([entry, entry._replace(attach_zxid=attach_zxid)], story.twin.last_index)
+    story.step()
+    story.commit()
+    story.catch_up(4)
+    story.commit()
+    assert story.twin.answers == [(7, 0)]
+    assert story.twin.log[-1].answers[0].attach_zxid == attach_zxid
+
+
+def test_a_request_that_is_twice_in_one_batch_is_judged_once() -> None:
+    story = Story()
+    story.driver.take([reconfig_entry(body([spec(4)], version=5))] * 2, story.twin.last_index)
+    story.step()
+    story.commit()
+    assert story.twin.answers == [(7, ErrorCode.BAD_VERSION)]
+    assert sum(len(block.answers) for block in story.twin.log) == 1, "a second verdict might be another one"
+
+
 def test_a_request_waits_for_what_its_session_wrote_before() -> None:
     story = Story()
     story.driver.take([reconfig_entry(body(leaving=[9]))], behind_index=5)

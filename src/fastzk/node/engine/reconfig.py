@@ -178,6 +178,7 @@ class ReconfigDriver:
                 self._ask_again(entry.node_id)
             else:
                 self._waiting.append((entry, behind_index))
+                known.add(_asker(entry)[:3])  # one batch may have it of two rounds
 
     def _is_under_way(self, entry: Entry) -> bool:
         """Whether this is what is being carried out; over another connection of its client it is answered there."""
@@ -217,6 +218,8 @@ class ReconfigDriver:
         if self._ensemble.applied_index < behind_index or not self._ensemble.is_free:
             return False
         del self._waiting[0]
+        if self._is_under_way(entry):  # it came before its first copy was begun
+            return True
         judged = self._ensemble.judge(entry)
         if judged == JUDGED_OVER:
             return True
