@@ -13,6 +13,7 @@ A sync that fails loses pages, as Linux does: they stay readable, and nothing th
 later syncs say, until settle() forgets them, they are cut off, or the power goes."""
 
 import errno
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from random import Random
@@ -257,6 +258,9 @@ class SimulatedDisk:
         inode.keep()
         inode.lost.clear()
         inode.now = bytearray(inode.synced)
+
+    def fetch(self, paths: Sequence[str]) -> None:
+        """All is at hand."""
 
     def room(self, directory: str) -> tuple[int, int]:
         return self.free_bytes, SIZE

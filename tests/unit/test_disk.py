@@ -13,7 +13,7 @@ from typing import Self
 import pytest
 
 from fastzk.storage._pages import is_memory, resident
-from fastzk.storage.disk import COPY_PREFIX, FETCH_BYTES_MIN, RealDisk
+from fastzk.storage.disk import COPY_PREFIX, FETCH_BYTES, RealDisk
 from fastzk.storage.log import LogFailed, LogWriter, SegmentLog
 from fastzk.testing.ensemble import wait_for
 from support.appender import SimulatedAppender
@@ -106,19 +106,47 @@ def test_a_settled_file_is_read_from_the_disk(tmp_path: Path) -> None:
     assert path.stat().st_ino == inode
 
 
-def test_a_spare_core_fetches_a_settled_file_which_may_be_settled_again_at_once(tmp_path: Path) -> None:
+def test_a_spare_core_fetches_all_files_whole(tmp_path: Path) -> None:
+    needs_a_disk(tmp_path)
+    sizes = {str(tmp_path / "first"): 2 * FETCH_BYTES + 5, str(tmp_path / "empty"): 0, str(tmp_path / "last"): 3 << 20}
+    disk = RealDisk(os.sched_getaffinity(0))
+    for path, size in sizes.items():
+        Path(path).write_bytes(os.urandom(size))
+        disk.settle(path)
+    assert [pages_missing(path) * mmap.PAGESIZE >= size for path, size in sizes.items() if size] == [True, True]
+    disk.fetch(list(sizes))
+    wait_for(lambda: not any(pages_missing(path) for path, size in sizes.items() if size), 20, "all of them in memory")
+
+
+def pages_missing(path: str) -> int:
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as region:
+        return -(-len(region) // mmap.PAGESIZE) - resident(region)
+
+
+def test_a_file_that_is_being_fetched_may_be_settled_at_once(tmp_path: Path) -> None:
     """What is being fetched must not be taken for what the kernel does not forget: the file would be copied."""
     needs_a_disk(tmp_path)
     path = tmp_path / "file"
-    path.write_bytes(os.urandom(4 * FETCH_BYTES_MIN))
+    path.write_bytes(os.urandom(4 * FETCH_BYTES))
     disk = RealDisk(os.sched_getaffinity(0))
-    with path.open("rb") as first, mmap.mmap(first.fileno(), 0, prot=mmap.PROT_READ) as region:
+    with path.open("rb") as first:
         disk.settle(str(path))
+        disk.fetch([str(path)])
         fetching = [thread for thread in threading.enumerate() if thread.name == "fetch"]
         disk.settle(str(path))
         assert not [thread for thread in fetching if thread.is_alive()]
         assert os.fstat(first.fileno()).st_nlink == 1
-        wait_for(lambda: resident(region) == len(region) // mmap.PAGESIZE, 20, "all of it in memory")
+
+
+def test_what_cannot_be_fetched_is_left_to_its_reader_to_tell(tmp_path: Path) -> None:
+    path = tmp_path / "file"
+    path.write_bytes(bytes(2 * FETCH_BYTES))
+    disk = RealDisk(os.sched_getaffinity(0))
+    for unreadable in (tmp_path / "gone", tmp_path):
+        disk.fetch([str(path), str(unreadable)])
+        disk.settle(str(path))
+        with pytest.raises(OSError, match=unreadable.name):
+            disk.open(str(unreadable))
 
 
 def test_what_another_program_keeps_in_memory_gets_a_new_file(tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
 COPY_PREFIX = "copy-of-"  # of a file that is to take another's place; one that is left over means nothing
 COPY_BYTES = 1 << 20
-FETCH_BYTES_MIN = 4 << 20  # a smaller file is read too soon for a thread to help
+FETCH_BYTES = 8 << 20  # read in a row by who fetches; less is read too soon for a thread to help
 BLOCK_BYTES = 512  # of st_blocks, whatever the file system has (stat(2))
 
 HAS_NO_SYNC = (errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP)  # not EROFS, which ext4 answers once its disk has failed
@@ -102,6 +102,10 @@ class Disk(Protocol):
     def settle(self, path: str) -> None:
         """Makes what is read of a file what the disk holds of it: what waits to be written is synced, and what a failed
         sync has left in memory is forgotten.  Nobody may have it open for writing."""
+        ...
+
+    def fetch(self, paths: Sequence[str]) -> None:
+        """Says that these files are about to be read, from the first to the last.  A matter of speed only: it raises nothing."""
         ...
 
     def exists(self, path: str) -> bool:
@@ -226,22 +230,26 @@ class RealFile:
             self._fd = -1
 
 
-def _fetch(path: str, cores: Collection[int]) -> None:
-    """Reads a file, so that it is in the kernel's memory.  POSIX_FADV_WILLNEED would bring only its first piece.
+def _fetch(paths: Sequence[str], cores: Collection[int]) -> None:
+    """Reads files, so that they are in the kernel's memory: from their end, towards who reads them from their beginning.
 
-    It is a matter of speed only: what fails here fails again for who needs the file, and is told there."""
+    POSIX_FADV_WILLNEED would bring only a first piece, and leave to the reader what is dearest in a virtual machine: the first
+    touch of each page.  What fails here fails again for who needs the file, and is told there."""
     piece = bytearray(COPY_BYTES)
-    with contextlib.suppress(OSError), open(path, "rb", buffering=0) as file:
+    with contextlib.suppress(OSError):
         os.sched_setaffinity(0, cores)
-        while file.readinto(piece):
-            pass
+        for path in reversed(paths):
+            with open(path, "rb", buffering=0) as file:
+                for begin in reversed(range(0, os.fstat(file.fileno()).st_size, FETCH_BYTES)):
+                    for offset in range(begin, begin + FETCH_BYTES, COPY_BYTES):
+                        os.preadv(file.fileno(), [piece], offset)
 
 
 class RealDisk:
     """The operating system's files."""
 
     def __init__(self, spare_cores: Collection[int] = ()) -> None:
-        """spare_cores: where a thread may fetch a settled file from the disk, while its reader is busy with others."""
+        """spare_cores: where a thread may fetch files from the disk, beside their reader."""
         self._spare_cores = spare_cores
         self._fetching: threading.Thread | None = None
 
@@ -277,14 +285,17 @@ class RealDisk:
         try:
             file.settle()
             is_cached = file.is_cached()  # before anything is read
-            lost, size = file.lost_parts(), file.size()
+            lost = file.lost_parts()
         finally:
             file.close()
         if is_cached or lost:
             self._renew(path, lost)
-        elif self._spare_cores and size >= FETCH_BYTES_MIN:
-            self._fetching = threading.Thread(target=_fetch, args=(path, self._spare_cores), name="fetch", daemon=True)
-            self._fetching.start()
+
+    def fetch(self, paths: Sequence[str]) -> None:
+        with contextlib.suppress(OSError):  # who reads them is told
+            if self._spare_cores and sum(map(os.path.getsize, paths)) > FETCH_BYTES:
+                self._fetching = threading.Thread(target=_fetch, args=(paths, self._spare_cores), name="fetch", daemon=True)
+                self._fetching.start()
 
     def _renew(self, path: str, lost: Sequence[tuple[int, int]]) -> None:
         """Puts a copy in a file's place, with zeros for what is lost: it has no past, so a sync that succeeds proves all of it."""

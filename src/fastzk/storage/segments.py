@@ -298,6 +298,7 @@ def examine(disk: Disk, directory: str, names: list[str]) -> Scan:
     found = Scan()
     if names:
         disk.settle(f"{directory}/{names[-1]}")
+        disk.fetch([f"{directory}/{name}" for name in names])
     for place, name in enumerate(names):
         file = SegmentFile(disk.open(f"{directory}/{name}"))
         try:
