@@ -46,6 +46,14 @@ def test_something_lasts_while_members_change(hardship: str) -> None:
     assert simulation.counts[COUNTED_AS[hardship]] > 0
 
 
+@pytest.mark.parametrize("seed", [60, 204, 371])
+def test_a_change_that_is_asked_for_twice_is_not_refused_because_of_itself(seed: int) -> None:
+    """About one such world in a hundred has both copies wait before the first is begun."""
+    simulation = Simulation(seed, events=EVENTS, change=changed(seed, "", {"reconfig": 0.6}))
+    simulation.run()
+    assert simulation.judge.counts["members changed"] > 0
+
+
 def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
     """Two of three are cut off just before; they had been four."""
     calm = Draw(voters=4, clients=1, reconfig=1e-9)  # an operator who does nothing by himself

@@ -28,7 +28,7 @@ CREATE_SESSION, CLOSE_SESSION, DELETE_CONTAINER = -10, -11, 20
 CLOCK = -18  # the leader sets the log's clock, which else does not fall
 ATTACH_SESSION = -12
 _BLOCK = struct.Struct("<IIQQQqQ")
-MISSING = -101
+MISSING, RECONFIG_IN_PROGRESS = -101, -14
 # Sessions are compared at indexes that this divides, and at the end: digests tell of znodes only.
 SESSIONS_EVERY = 4
 
@@ -84,6 +84,7 @@ class Judge:
         self._attached: set[tuple[int, int]] = set()
         self._asked: dict[tuple[int, int], bytes] = {}
         self._done: set[tuple[int, int]] = set()
+        self._refused_changes: set[tuple[int, int]] = set()
         # The highest zxid of what a client was answered (C4, C7).
         self.told_zxid = 0
         self.last_time_ms = 0
@@ -207,6 +208,11 @@ class Judge:
         asked = self._asked.get(key)
         is_asked = asked is not None if entry.op == RECONFIGURED else asked == entry.body
         ensure(is_asked, "C2", f"{what} is in the log, and no client has asked it")
+        if entry.op == RECONFIGURED:
+            is_done = not any(entry.body)
+            ensure(not is_done or key not in self._refused_changes, "C2", f"{what} was refused, and has changed the members")
+            if outcome.err == RECONFIG_IN_PROGRESS:
+                self._refused_changes.add(key)
         if outcome.err is None:
             return
         if outcome.err not in (-112, -118):  # not done: the session is over, or speaks through another connection
