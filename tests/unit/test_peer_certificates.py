@@ -68,6 +68,19 @@ def test_messages_of_all_sizes_arrive_inside_tls(tmp_path: Path) -> None:
         pair.until(lambda: pair.one.take_lost() == [2])
 
 
+def test_the_log_confirms_tls_once_for_each_other_node(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.INFO)
+    with sealed(tmp_path) as pair:
+        pair.speak()
+        pair.until(lambda: all(f"node {number} is spoken to inside TLS" in caplog.text for number in (1, 2)))
+        pair.end(pair.two)
+        pair.until(lambda: pair.one.take_lost() == [2])
+        pair.two = pair.start(2, incarnation=23)
+        pair.speak()
+        pair.until(lambda: caplog.text.count("node 1 is spoken to inside TLS") == 2)
+        assert caplog.text.count("node 2 is spoken to inside TLS") == 1
+
+
 @pytest.mark.parametrize(
     ("wrong", "says"),
     [

@@ -25,6 +25,7 @@ cdef class Dialer:
     cdef bint _is_clear
     cdef bint _is_clear_next
     cdef double _tell_clear_s
+    cdef bint _has_told_inside
     cdef bint _was_refused
     cdef bint _is_successor_refused
 

@@ -61,6 +61,7 @@ class Dialer:
         self._is_clear = False  # without TLS: the last one, and the next one, since TLS has failed and is not needed
         self._is_clear_next = False
         self._tell_clear_s = 0.0
+        self._has_told_inside = False  # since it was last in the clear
         # For a certificate, where TLS is needed: the last connection, and what was to take the place of the one that stays.
         self._was_refused = self._is_successor_refused = False
 
@@ -77,7 +78,7 @@ class Dialer:
                 self._tries = 0
                 self._missed_s = self._tell_s = 0.0
                 self._was_refused = False
-            if self._tell_clear_s and connection.certificate is not None:
+            if not self._has_told_inside and connection.certificate is not None:
                 self._tell_inside()
             self._replace(connection, now_s)
         elif self._is_there and connection is not None and not connection.sent_bytes and now_s >= self._called_s + RETRY_S_MAX:
@@ -114,7 +115,7 @@ class Dialer:
         if connection.is_refused and not self._is_clear and self._tls is not None and not self._tls.is_needed:
             self._is_clear_next, self._due_s = True, now_s
             if now_s >= self._tell_clear_s:
-                self._tell_clear_s = now_s + TOLD_S
+                self._tell_clear_s, self._has_told_inside = now_s + TOLD_S, False
                 logger.warning("node %d at %s is spoken to in the clear: %s", self._node_id, self.address, fault)
         elif connection.is_refused or connection.is_mistaken:
             self._due_s = now_s + AGAIN_S
@@ -160,7 +161,7 @@ class Dialer:
             self.successor = self._call(now_s)
 
     def _tell_inside(self) -> None:
-        self._tell_clear_s = 0.0
+        self._tell_clear_s, self._has_told_inside = 0.0, True
         logger.info("node %d is spoken to inside TLS from now on", self._node_id)
 
     def _counts_as_refused(self, connection: Connection) -> bool:
