@@ -7,6 +7,9 @@ import logging
 import pytest
 from calm import Calm, is_serving
 
+from fastzk.node.engine import fetching
+from fastzk.node.engine.snapshots import SnapshotPace
+from support.world.draw import Draw
 from support.world.node import Host
 
 STOP_S = 4
@@ -100,3 +103,25 @@ def test_a_node_that_falls_behind_since_it_is_not_heard_is_not_called_slow(log: 
     first, second = said_by(mute, log)
     assert "is not heard by it" in first
     assert second.endswith("s old; its leader does not hear it")
+
+
+def test_a_node_that_fetches_a_snapshot_says_so_and_blames_nobody(
+    log: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def change(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(entries=50, kept=1), 3000
+
+    monkeypatch.setattr(fetching, "PIECE_BYTES_MAX", 4)
+    world = Calm(change)
+    behind = world.followers()[0]
+    behind.ended = "by its operator"
+    behind.leave()
+    world.write(seconds=40, rate=10)
+    log.clear()
+    behind.ended, behind.slow_us = None, 100_000
+    behind.start()
+    world.write(seconds=120, rate=1)
+    assert is_serving(behind)
+    first, second = said_by(behind, log)
+    assert "until it has fetched a snapshot" in first
+    assert "it fetches a snapshot" in second

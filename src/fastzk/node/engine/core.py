@@ -110,7 +110,9 @@ class NodeCore:
         self._upkeep = Upkeep(
             config, world, self.peer, self.machine, self.writer, store, self.snapshots, self.agreed_room, self.files, self.reads
         )
-        self.worker_updates = WorkerUpdates(config, self.peer, self.machine, self.rejoining, self.writer, world.workers, now_ms)
+        self.worker_updates = WorkerUpdates(
+            config, self.peer, self.machine, self.rejoining, self._upkeep.fetching, self.writer, world.workers, now_ms
+        )
         self._read_index = ReadIndex(config.node_id, self.peer, self.machine, world)
         self.next_tick_ms = now_ms + limits.TICK_MS
         self._peer_addresses = PeerAddresses(config, self._logged_members, world.nodes)

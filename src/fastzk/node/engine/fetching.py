@@ -42,6 +42,10 @@ class Fetching:
         # A snapshot is on the disk that is to be begun with.
         self.has_arrived = False
 
+    def progress(self) -> tuple[int, int] | None:
+        """How many bytes have come, of how many; None while no snapshot is on its way."""
+        return None if self._download is None else (self._download.offset, self._download.size)
+
     def offered(self, leader_id: int, epoch: int, offer: Offer, applied_index: int, now_ms: int) -> None:
         """The leader of the present epoch has a snapshot; we are behind its log."""
         self._now_ms = now_ms

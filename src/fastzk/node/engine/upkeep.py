@@ -46,17 +46,17 @@ class Upkeep:
         self._log = writer.log
         self._missing_files = MissingFiles(str(config.data_dir), writer, snapshots, files)
         self._sharing = Sharing(store, world.nodes.send, reads)
-        self._fetching = Fetching(store, world.nodes.send, files)
+        self.fetching = Fetching(store, world.nodes.send, files)
         self._trees = Trees(config, world, machine, snapshots, files)
 
     def raise_if_fetched(self) -> None:
         """Raises StartAnew once a snapshot has arrived."""
-        if self._fetching.has_arrived:
+        if self.fetching.has_arrived:
             raise StartAnew("a snapshot has been fetched, which is to be begun with")
 
     def tick(self, now_ms: int) -> None:
         """Moves the transfers on."""
-        self._fetching.tick(now_ms, self._machine.applied_index)
+        self.fetching.tick(now_ms, self._machine.applied_index)
         self._sharing.tick(now_ms, self._peer.behind(), self._snapshots.removed)
         self._snapshots.replace(self._sharing.withheld(), now_ms)
 
@@ -96,9 +96,9 @@ class Upkeep:
             case Ask():
                 self._sharing.on_message(sender, message)
             case Piece():
-                self._fetching.on_message(sender, message, now_ms)
+                self.fetching.on_message(sender, message, now_ms)
             case Offer() if sender == self._peer.leader_id:
-                self._fetching.offered(sender, self._peer.epoch, message, self._machine.applied_index, now_ms)
+                self.fetching.offered(sender, self._peer.epoch, message, self._machine.applied_index, now_ms)
 
     def close(self) -> None:
         """Ends the threads, too: after those that give them last tasks, before what they may still be writing is closed."""
@@ -107,4 +107,4 @@ class Upkeep:
         self._sharing.close()
         self._reads.close()
         self._files.close()
-        self._fetching.close()
+        self.fetching.close()

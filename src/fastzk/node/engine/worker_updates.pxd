@@ -15,6 +15,7 @@ cdef class WorkerUpdates:
     cdef Peer _peer
     cdef Machine _machine
     cdef object _rejoining
+    cdef object _fetching
     cdef object _log
     cdef object _workers
     cdef ServingState _serving_state

@@ -13,6 +13,7 @@ import logging
 from fastzk._core.apply.machine import Machine
 from fastzk.config import NodeConfig
 from fastzk.node.admin.zk_config_text import add_command
+from fastzk.node.engine.fetching import Fetching
 from fastzk.node.engine.ports import Workers
 from fastzk.node.engine.rejoin import Rejoining
 from fastzk.node.engine.worker_links import FOLLOWER, LEADER, LOOKING, OBSERVER, STANDALONE, NodeStatus
@@ -31,13 +32,22 @@ class WorkerUpdates:
     """One node's."""
 
     def __init__(
-        self, config: NodeConfig, peer: Peer, machine: Machine, rejoining: Rejoining, log: LogWriter, workers: Workers, now_ms: int
+        self,
+        config: NodeConfig,
+        peer: Peer,
+        machine: Machine,
+        rejoining: Rejoining,
+        fetching: Fetching,
+        log: LogWriter,
+        workers: Workers,
+        now_ms: int,
     ) -> None:
         self._config = config
         self._has_peers = bool(config.peers)
         self._peer = peer
         self._machine = machine
         self._rejoining = rejoining
+        self._fetching = fetching
         self._log = log
         self._workers = workers
         self.begin(now_ms)
@@ -177,6 +187,8 @@ class WorkerUpdates:
         node_id = self._config.node_id
         if self._serving_state.is_late:
             slow = DISK_FULL if self._log.lacks_room else "its disk, its link or its processor is slower than the others'"
+            if progress := self._fetching.progress():
+                slow = f"it fetches a snapshot, of which {progress[0]} of {progress[1]} bytes have come"
             logger.warning(
                 "node %d serves nobody until it has caught up: what it has applied (%d of %d) is %.1f s old; %s",
                 node_id,
@@ -219,6 +231,8 @@ class WorkerUpdates:
             logger.warning(
                 "node %d hears its leader, node %d, and is not heard by it: can it connect to the other nodes?", node_id, leader_id
             )
+        elif leader_id and (progress := self._fetching.progress()):
+            logger.warning("node %d serves nobody until it has fetched a snapshot: %d of %d bytes have come", node_id, *progress)
         elif self._serving_state.is_stuck:
             logger.warning(
                 "node %d does not get what is committed (applied %d of %d): %s",
