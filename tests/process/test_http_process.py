@@ -114,6 +114,11 @@ def test_the_probes_of_a_chart_are_content(alone: Site) -> None:
         assert subprocess.run(["bash", "-o", "pipefail", "-ec", probe], capture_output=True, timeout=SECONDS).returncode == 0, probe
 
 
+def test_the_line_that_a_node_serves_says_what_its_http_port_is_for(alone: Site) -> None:
+    said = f"admin by HTTP on 127.0.0.1:{alone.ports[0]}"
+    wait_for(lambda: said in alone.ensemble.node(1).log_path.read_text(), SECONDS, "the line")
+
+
 def test_a_new_node_that_waits_for_the_others_is_not_in_an_upgrade(tmp_path: Path) -> None:
     ensemble, ports = Ensemble(3, tmp_path), free_ports(1)
     node, waiting = ensemble.node(1), Site(ensemble, ports)

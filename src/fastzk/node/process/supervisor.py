@@ -535,7 +535,7 @@ class Supervisor:
         where += [f"the native protocol on {self._told('native', config.native)}"] if config.native else []
         where += [f"both inside TLS on {self._told('tls', config.tls.address)}"] if config.tls else []
         for name, port in (("admin", config.admin), ("metrics", config.metrics)):
-            where += [f"{'HTTPS' if port.is_secure else 'HTTP'} on {self._told(name, port.address)}"] if port else []
+            where += [f"{name} by {'HTTPS' if port.is_secure else 'HTTP'} on {self._told(name, port.address)}"] if port else []
         text = f"fastzk-node {config.node_id}: serving {' and '.join(where)} ({line})"
         if config.log_format == "json":
             logger.info("%s", text)
