@@ -300,7 +300,10 @@ def check_swept(parts: Sequence[Counts]) -> None:
         if part["errors"]:
             raise RuntimeError(f"{part['first_error_operation']} failed with {error_name(part['first_error'])}")
         if part["unanswered"]:
-            raise RuntimeError(f"{part['unanswered']:,} requests were never answered")
+            raise RuntimeError(
+                f"{part['unanswered']:,} requests that make or remove its znodes were never answered: do the servers still take "
+                "writes? Their logs tell; if they are only slow, try fewer --keys, or fewer --value-bytes"
+            )
 
 
 def ask(opened: socket.socket | zmq.Socket[bytes], frame: bytes) -> int:
