@@ -4,6 +4,7 @@ Method: real nodes, of which one is far behind.  A lease on the leader's snapsho
 hangs; a directory in its place makes it fail.  Its log is open already, so there a shim (faults.c) makes the reads wait."""
 
 import fcntl
+import re
 import shutil
 import signal
 from collections.abc import Callable, Iterator
@@ -15,7 +16,8 @@ import pytest
 from fastzk import Client
 from fastzk.limits import SNAPSHOTS_KEPT
 from fastzk.raft.settings import Limits
-from fastzk.testing.ensemble import Ensemble, Node, wait_for
+from fastzk.storage.snapshots import PARTIAL
+from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from support.faults import HANG, Faults
 from support.first_segment import last_segment, leave_first_segment
 
@@ -111,3 +113,32 @@ def test_a_snapshot_that_cannot_be_opened_ends_no_leader(scene: tuple[Ensemble, 
     assert nodes.digest()
     assert client.set("/large", b"").mzxid >> 32 == epoch
     assert f"{newest} cannot be read (Is a directory)" in leader.log_path.read_text()
+
+
+def test_a_node_that_fetches_a_snapshot_tells_how_far_it_is(scene: tuple[Ensemble, Client, Node], shim: Path) -> None:
+    nodes, _, behind = scene
+    faults = Faults(behind, shim)
+    faults.begin("write", PARTIAL, HANG)
+    behind.start()
+    wait_for(faults.is_hanging, SECONDS, "a first piece")
+    told = wait_for(
+        lambda: re.search(r"a snapshot: 0 of (\S+) bytes have come", four_letter_word(behind.zk, "envi")), SECONDS, "it"
+    )
+    assert told[1] == f"{snapshots(nodes.leader())[-1].stat().st_size:,}"
+    faults.end()
+    nodes.wait_all_serving()
+    assert "reads its snapshot and its log" in behind.log_path.read_text().partition("a snapshot has been fetched")[2]
+
+
+def test_a_node_that_ends_before_it_has_applied_its_log_says_how_far_that_goes(tmp_path: Path) -> None:
+    with Ensemble(3, tmp_path) as nodes:
+        node = nodes.leader()
+        with Client(node.native_host) as client:
+            client.create("/kept")
+        for each in nodes.nodes:
+            each.kill9()
+        node.start()
+        wait_for(lambda: node.log_path.read_text().count(": log of ") == 2, SECONDS, "its engine")
+        assert node.stop() == 0
+        log = node.log_path.read_text()
+        assert f"; its log goes on to {re.findall(r'last zxid (0x[0-9a-f]+)', log)[-1]}\n" in log

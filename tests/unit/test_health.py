@@ -11,7 +11,7 @@ from fastzk.node.admin.four_letter_words import answer
 from fastzk.node.http.health import STILL_S_MAX, live, ready
 
 MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) + "server.4=zk4:2881:0:observer\nversion=0"
-LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 9})
+LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 900})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
 CONNECT = "can it connect to the other nodes?"
 FOREIGN = "are not of one ensemble, or not of one restore or import"
@@ -25,6 +25,8 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({"ticks": 0}, 0, 0, "it reads its snapshot and its log"),
         ({}, 1, 7, "the engine has stood still for 7 s"),
         ({}, 0, 0, "no worker answers; they are started anew when they have ended"),
+        ({"ticks": 1}, 1, 0, "it has only just begun to listen for the others"),
+        ({"leader_id": 2, "fetch_bytes": 4000, "fetched_bytes": 12}, 1, 0, "it fetches a snapshot: 12 of 4,000 bytes have come"),
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
         ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
         ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),
@@ -81,6 +83,8 @@ def test_a_voter_that_does_not_count_yet_is_not_ready_and_says_so_to_srvr() -> N
     rejoining = dataclasses.replace(follower, engine=follower.engine | {"rejoining": 1})
     reason = "it is new or has lost data, and does not count before node 2 has brought it level"
     assert ready(rejoining, 1, 0) == (503, f"not ready: {reason}")
+    leaderless = dataclasses.replace(rejoining, engine=rejoining.engine | {"leader_id": 0})
+    assert ready(leaderless, 1, 0)[1].startswith("not ready: no leader is known")
     assert answer(b"srvr", rejoining) == answer(b"srvr", follower) + b"Rejoining: true\n"
     assert ready(dataclasses.replace(rejoining, mode="observer"), 1, 0) == (200, "ready: observer of node 2")
 

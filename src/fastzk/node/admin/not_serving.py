@@ -2,9 +2,11 @@
 
 Rule: values in, text out."""
 
+from fastzk.limits import TICK_MS
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.zk_config_text import MemberLine, add_command, members_of
 
+FIRST_MS = 1000  # nodes that run have been heard by then, as a rule
 ENGINE_STILL = "its engine stands still: was it stopped, or swapped out?"
 
 
@@ -18,7 +20,9 @@ def why_not_serving(facts: NodeFacts) -> str:
         return "its disk is stalled: it has not stored what it was given seconds ago"
     if facts.engine["leader_id"] and facts.engine["unheard"]:
         return f"it hears its leader, node {facts.engine['leader_id']}, and is not heard by it: can it connect to the other nodes?"
-    if facts.is_rejoining:
+    if facts.engine["leader_id"] and facts.engine["fetch_bytes"]:
+        return f"it fetches a snapshot: {facts.engine['fetched_bytes']:,} of {facts.engine['fetch_bytes']:,} bytes have come"
+    if facts.engine["leader_id"] and facts.is_rejoining:  # its workers may still know the leader of an engine that has ended
         return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
     if facts.engine["leader_id"]:
         return f"it has to catch up with node {facts.engine['leader_id']}, which leads"
@@ -42,6 +46,8 @@ def why_not_serving(facts: NodeFacts) -> str:
     if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
         unheard = f", or the others follow one that is not heard here: {_named(silent)}" if silent else ""
         return f"no leader is known; an election is under way{unheard}"
+    if silent and facts.engine["ticks"] * TICK_MS < FIRST_MS:
+        return "it has only just begun to listen for the others"
     reasons = []
     if silent:
         reasons.append(f"nothing is heard of {_named(silent)}")

@@ -172,6 +172,7 @@ class Engine:
             tree_bytes=memory.tree,
             spare_cores=setup.spare_cores,
         )
+        logger.info("node %d reads its snapshot and its log", config.node_id)
         self._core = NodeCore(config, arena, world, _monotonic_ms())
         if config.peers:
             keep_freed(lag.window_bytes_max)
@@ -215,7 +216,8 @@ class Engine:
             if core.peer.membership.ids == (node_id,):
                 raise
             raise StartAnew(f"{damage}; the others have what is lost") from damage
-        logger.info("node %d ends at zxid %#x", node_id, core.machine.applied_zxid)
+        more = f"; its log goes on to {core.log.last_zxid:#x}" if core.log.last_zxid > core.machine.applied_zxid else ""
+        logger.info("node %d ends at zxid %#x%s", node_id, core.machine.applied_zxid, more)
         core.close()
         if self._nodes.links is not None:
             self._nodes.links.close()
@@ -284,7 +286,7 @@ class Engine:
             heard,
             _monotonic_ms(),
             self._upgrade,
-            self._nodes.tls_counters() | core.snapshots.counters(),
+            self._nodes.tls_counters() | core.snapshots.counters() | core.worker_updates.fetch_counters(),
             core.writer.lacks_room,
             unsound,
             foreign=[*self._nodes.foreign(), *self._first_start.callers, *core.rejoining.unrestored(heard)],

@@ -80,6 +80,11 @@ class WorkerUpdates:
         """Whether this node's leader says that it does not hear it."""
         return self._serving_state.is_unheard
 
+    def fetch_counters(self) -> dict[str, int]:
+        """Of a snapshot that is on its way here, by the names that node/admin/counters.py explains."""
+        fetched, size = self._fetching.progress() or (0, 0)
+        return {"fetched_bytes": fetched, "fetch_bytes": size}
+
     def lose(self) -> None:
         """Writes may have been lost."""
         self._is_round_due = True
