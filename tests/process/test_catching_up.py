@@ -130,7 +130,7 @@ def test_a_node_that_fetches_a_snapshot_tells_how_far_it_is(scene: tuple[Ensembl
     assert "reads its snapshot and its log" in behind.log_path.read_text().partition("a snapshot has been fetched")[2]
 
 
-def test_a_node_that_ends_before_it_has_applied_its_log_says_how_far_that_goes(tmp_path: Path) -> None:
+def test_a_node_that_starts_alone_says_who_is_missing_and_at_its_end_how_far_its_log_goes(tmp_path: Path) -> None:
     with Ensemble(3, tmp_path) as nodes:
         node = nodes.leader()
         with Client(node.native_host) as client:
@@ -139,6 +139,25 @@ def test_a_node_that_ends_before_it_has_applied_its_log_says_how_far_that_goes(t
             each.kill9()
         node.start()
         wait_for(lambda: node.log_path.read_text().count(": log of ") == 2, SECONDS, "its engine")
+        wait_for(lambda: "waits for a leader" in node.log_path.read_text().rpartition(": log of ")[2], SECONDS, "it to say so")
+        wait_for(lambda: "nothing is heard of node" in four_letter_word(node.zk, "envi"), 1, "it to name them, too")
         assert node.stop() == 0
         log = node.log_path.read_text()
-        assert f"; its log goes on to {re.findall(r'last zxid (0x[0-9a-f]+)', log)[-1]}\n" in log
+        assert f"; its log goes on to {re.findall(r'last zxid (0x[0-9a-f]+)', log)[-1]}, " in log
+
+
+def test_a_node_that_gets_the_log_tells_how_much_is_to_come(tmp_path: Path, shim: Path) -> None:
+    with Ensemble(3, tmp_path, ["--balance", "off"]) as nodes:
+        leader, behind = nodes.leader(), nodes.followers()[0]
+        faults = Faults(behind, shim)
+        behind.stop()
+        with Client(leader.native_host) as client:
+            client.create("/large")
+            for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than is on its way at once
+                client.set("/large", VALUE)
+        faults.begin("fdatasync", "/log/", HANG, skip=3)
+        behind.start()
+        wait_for(faults.is_hanging, SECONDS, "its log to wait for the disk")
+        wait_for(lambda: "writes are still to come" in four_letter_word(behind.zk, "envi"), SECONDS, "it to say so")
+        faults.end()
+        nodes.wait_all_serving()

@@ -67,6 +67,7 @@ _SHARED = (
     Counter(ENGINE, "outside", GAUGE, "", "1 while its log, applied or not, has it as no member", mntr=NEVER),
     Counter(ENGINE, "founding", GAUGE, "", "1 while it waits for all voters, as at the first start of an ensemble", mntr=NEVER),
     Counter(ENGINE, "unheard", GAUGE, "", "1 while its leader says that it does not hear it", mntr=NEVER),
+    Counter(ENGINE, "writes_lacked", GAUGE, "", "writes that it knows to be committed, and has not applied", mntr=NEVER),
     Counter(ENGINE, "fetch_bytes", GAUGE, "bytes", "size of the snapshot that it fetches; 0: none", mntr=NEVER),
     Counter(ENGINE, "fetched_bytes", GAUGE, "bytes", "what has come of it", mntr=NEVER),
     Counter(ENGINE, "searches", COUNTER, "", "times that no leader was known", "looking_count", mntr=NEVER),

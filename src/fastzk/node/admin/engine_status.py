@@ -106,8 +106,8 @@ class EngineStatus:
         is_founding: bool = False,
         is_unheard: bool = False,
     ) -> None:
-        """Brings the page up to date, once per tick; `heard` are the other nodes that were heard of of late, `unsound` those that
-        did not count when they were, `foreign` those of another ensemble; `counted` is what other parts count themselves."""
+        """Brings the page up to date, once in TEND_TICKS; `heard` are the other nodes that were heard of of late, `unsound` those
+        that did not count when they were, `foreign` those of another ensemble; `counted` is what other parts count themselves."""
         self._ticks += 1
         due_index, matched = self._committed.look(peer.committed_index, now_ms), peer.matched()
         close = {each for each in peer.streaming() if each in heard and matched[each] >= due_index}

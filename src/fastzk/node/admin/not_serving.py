@@ -2,7 +2,7 @@
 
 Rule: values in, text out."""
 
-from fastzk.limits import TICK_MS
+from fastzk.limits import TEND_TICKS, TICK_MS
 from fastzk.node.admin.four_letter_words import NodeFacts
 from fastzk.node.admin.zk_config_text import MemberLine, add_command, members_of
 
@@ -22,10 +22,11 @@ def why_not_serving(facts: NodeFacts) -> str:
         return f"it hears its leader, node {facts.engine['leader_id']}, and is not heard by it: can it connect to the other nodes?"
     if facts.engine["leader_id"] and facts.engine["fetch_bytes"]:
         return f"it fetches a snapshot: {facts.engine['fetched_bytes']:,} of {facts.engine['fetch_bytes']:,} bytes have come"
+    left = f": {facts.engine['writes_lacked']:,} writes are still to come" if facts.engine["writes_lacked"] else ""
     if facts.engine["leader_id"] and facts.is_rejoining:  # its workers may still know the leader of an engine that has ended
-        return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level"
+        return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level{left}"
     if facts.engine["leader_id"]:
-        return f"it has to catch up with node {facts.engine['leader_id']}, which leads"
+        return f"it has to catch up with node {facts.engine['leader_id']}, which leads{left}"
     known = members_of(facts.membership)
     if known and facts.node_id not in {each.node_id for each in known}:
         every = ", ".join(str(each.node_id) for each in known)
@@ -46,7 +47,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
         unheard = f", or the others follow one that is not heard here: {_named(silent)}" if silent else ""
         return f"no leader is known; an election is under way{unheard}"
-    if silent and facts.engine["ticks"] * TICK_MS < FIRST_MS:
+    if silent and facts.engine["ticks"] * TEND_TICKS * TICK_MS <= FIRST_MS:
         return "it has only just begun to listen for the others"
     reasons = []
     if silent:

@@ -216,7 +216,8 @@ class Engine:
             if core.peer.membership.ids == (node_id,):
                 raise
             raise StartAnew(f"{damage}; the others have what is lost") from damage
-        more = f"; its log goes on to {core.log.last_zxid:#x}" if core.log.last_zxid > core.machine.applied_zxid else ""
+        is_ahead = core.log.last_zxid > core.machine.applied_zxid
+        more = f"; its log goes on to {core.log.last_zxid:#x}, which a start applies as a leader confirms it" if is_ahead else ""
         logger.info("node %d ends at zxid %#x%s", node_id, core.machine.applied_zxid, more)
         core.close()
         if self._nodes.links is not None:
@@ -286,7 +287,7 @@ class Engine:
             heard,
             _monotonic_ms(),
             self._upgrade,
-            self._nodes.tls_counters() | core.snapshots.counters() | core.worker_updates.fetch_counters(),
+            self._nodes.tls_counters() | core.snapshots.counters() | core.worker_updates.lag_counters(),
             core.writer.lacks_room,
             unsound,
             foreign=[*self._nodes.foreign(), *self._first_start.callers, *core.rejoining.unrestored(heard)],

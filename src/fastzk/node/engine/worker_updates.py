@@ -80,10 +80,11 @@ class WorkerUpdates:
         """Whether this node's leader says that it does not hear it."""
         return self._serving_state.is_unheard
 
-    def fetch_counters(self) -> dict[str, int]:
-        """Of a snapshot that is on its way here, by the names that node/admin/counters.py explains."""
+    def lag_counters(self) -> dict[str, int]:
+        """Of the log and the snapshot that are on their way here, by the names that node/admin/counters.py explains."""
         fetched, size = self._fetching.progress() or (0, 0)
-        return {"fetched_bytes": fetched, "fetch_bytes": size}
+        lacked = max(self._serving_state.heard_committed_index - self._machine.applied_index, 0)
+        return {"writes_lacked": lacked, "fetched_bytes": fetched, "fetch_bytes": size}
 
     def lose(self) -> None:
         """Writes may have been lost."""
