@@ -149,15 +149,23 @@ def test_a_node_that_starts_alone_says_who_is_missing_and_at_its_end_how_far_its
 def test_a_node_that_gets_the_log_tells_how_much_is_to_come(tmp_path: Path, shim: Path) -> None:
     with Ensemble(3, tmp_path, ["--balance", "off"]) as nodes:
         leader, behind = nodes.leader(), nodes.followers()[0]
-        faults = Faults(behind, shim)
-        behind.stop()
+        faults, writes = Faults(behind, shim), Limits().window_bytes_max // len(VALUE) + 10  # more than is on its way at once
         with Client(leader.native_host) as client:
             client.create("/large")
-            for _ in range(Limits().window_bytes_max // len(VALUE) + 10):  # more than is on its way at once
+            for _ in range(writes):  # that it has, and which are not to be counted
+                client.set("/large", b"")
+            nodes.digest()
+            behind.stop()
+            for _ in range(writes):
                 client.set("/large", VALUE)
         faults.begin("fdatasync", "/log/", HANG, skip=3)
         behind.start()
         wait_for(faults.is_hanging, SECONDS, "its log to wait for the disk")
-        wait_for(lambda: "writes are still to come" in four_letter_word(behind.zk, "envi"), SECONDS, "it to say so")
+
+        def to_come() -> int:
+            told = re.search(r": (\d+) writes are still to come", four_letter_word(behind.zk, "envi"))
+            return int(told[1]) if told else 0
+
+        wait_for(lambda: 0 < to_come() <= writes + 1, SECONDS, "it to count no more than it has missed, with the session's end")
         faults.end()
         nodes.wait_all_serving()
