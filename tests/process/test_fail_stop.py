@@ -26,7 +26,7 @@ from fastzk.storage.segments import scan
 from fastzk.testing.ensemble import Ensemble, Node, file_system_of, free_ports, monitored, wait_for
 from support.blocks import LOAD_ENTRIES
 from support.command import fastzk
-from support.faults import Faults
+from support.faults import HANG, Faults
 from support.first_segment import last_segment, leave_first_segment
 from support.stored import make_directory
 
@@ -301,6 +301,21 @@ def test_a_follower_with_a_full_disk_is_no_spare_and_blames_nobody_else(three: t
     wait_for(lambda: writer.write() and "serves nobody until" in node.log_tail(), 3 * SECONDS, "it to serve no more")
     assert "s old; its disk is full" in node.log_tail()
     assert "do the other nodes listen to it" not in node.log_tail()
+    faults[node.number - 1].end()
+    wait_for(lambda: monitored(leader.zk)["zk_synced_followers"] == "2", SECONDS, "it to count again")
+    writer.close()
+
+
+def test_a_follower_whose_disk_hangs_blames_nobody_else(three: tuple[Ensemble, list[Faults]]) -> None:
+    ensemble, faults = three
+    leader, node = ensemble.leader(), ensemble.followers()[0]
+    writer = Writer(leader, "hangs")
+    writer.client.create("/large", bytes(1_000_000))
+    faults[node.number - 1].begin("fdatasync", "/log/log.", HANG)
+    for _ in range(40):  # more than it takes without storing it
+        writer.client.set("/large", bytes(1_000_000))
+    wait_for(lambda: writer.write() and "does not get what is committed" in node.log_tail(), 3 * SECONDS, "it to say so")
+    assert "): its disk has not stored what it was given" in node.log_tail()
     faults[node.number - 1].end()
     wait_for(lambda: monitored(leader.zk)["zk_synced_followers"] == "2", SECONDS, "it to count again")
     writer.close()

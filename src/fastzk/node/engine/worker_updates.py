@@ -245,7 +245,7 @@ class WorkerUpdates:
                 node_id,
                 self._machine.applied_index,
                 self._serving_state.heard_committed_index,
-                DISK_FULL if self._log.lacks_room else "do the other nodes listen to it?",
+                self._disk_trouble() or "do the other nodes listen to it?",
             )
         else:
             most, every = len(voters) // 2 + 1, ", ".join(map(str, voters))
@@ -260,6 +260,12 @@ class WorkerUpdates:
             if not self._rejoining.is_sound:
                 text = "node %d itself does not count until a leader has brought it level: %s"
                 logger.warning(text, node_id, self._rejoining.soundness.reason)
+
+    def _disk_trouble(self) -> str:
+        """Of a node that has got nothing new for seconds: a sound disk has all by then."""
+        if self._log.lacks_room:
+            return DISK_FULL
+        return "its disk has not stored what it was given" if self._peer.synced_index < self._peer.last_index else ""
 
     def _begin_round(self) -> None:
         self.round += 1
