@@ -229,6 +229,7 @@ def test_an_end_while_it_starts(disk: Path, children: int, is_for_all: bool) -> 
             (os.killpg if is_for_all else os.kill)(process.pid, signal.SIGTERM)
             log = process.communicate(timeout=SECONDS)[1]
         assert (process.returncode, "does not" in log, "ERROR" in log) == (0, False, False), log
+        assert log.count("node 1 ends ") == 1, log
         ensemble.restart(node)
         with Client(node.native_host) as client:
             assert len(client.get_children("/")) == 21

@@ -184,7 +184,7 @@ def test_status_says_that_one_has_missed_the_new_authority_while_all_still_serve
         files[0].show(newer.sign(HOST))
         wait_for(lambda: refusals() == ["1", "0", "0"], SECONDS, "one to be refused")
         said = fastzk(tmp_path, "-s", ensemble.native_hosts, "status", code=1).stdout
-        assert f"Certificates are refused between {first.zk_host} and other nodes" in said
+        assert f"Certificates are refused or missing between {first.zk_host} and other nodes" in said
         assert told(first, "no new connection to node 3") == 1
         files[1].show(newer.sign(HOST))
         wait_for(lambda: refusals() == ["1", "1", "0"], SECONDS, "the other to be refused")

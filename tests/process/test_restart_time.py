@@ -17,6 +17,7 @@ from fastzk.defs import CreateMode
 from fastzk.testing.ensemble import Ensemble, Node, four_letter_word, wait_for
 from fastzk.wire.records import Create
 from support.aged import first_read, grow
+from support.command import fastzk
 from support.faults import HANG, Faults
 from support.rawclient import RawClient
 
@@ -100,3 +101,18 @@ def test_the_time_that_a_start_reads_for_is_none_without_a_leader(tmp_path: Path
         faults[node.number].end()
         ensemble.wait_all_serving()
         assert "waits for a leader" not in node.log_path.read_text()[before:]
+
+
+def test_a_node_that_still_reads_is_not_taken_for_gone_and_says_that_it_ends(tmp_path: Path, shim: Path) -> None:
+    ensemble = Ensemble(1, tmp_path, ["--workers", "1"])
+    node = ensemble.node(1)
+    faults = Faults(node, shim)
+    with ensemble:
+        node.kill9()
+        faults.begin("read", "/log/log.", HANG)
+        node.start()
+        wait_for(faults.is_hanging, SECONDS, "it to read its log")
+        told = fastzk(tmp_path, "status", node.zk_host, code=1).stdout
+        assert "does not answer within 2 s, though its port is open: it may still read its snapshot" in told
+        assert node.stop() == 0
+        assert node.log_tail().endswith("node 1 ends as it was told to, amid a start\n")

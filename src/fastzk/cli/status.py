@@ -113,6 +113,10 @@ class _NotToldYet(click.ClickException):
     """Members that have just begun say a moment later where their clients come in."""
 
 
+class _SilenceError(TimeoutError):
+    """The connection was made, and nothing comes."""
+
+
 def _tell_unasked(connection: Connection) -> None:
     """Of those that have no row: observers, by ZooKeeper's protocol voters, too, and servers that are no members."""
     ports = _ports(connection)
@@ -263,6 +267,9 @@ def _ask_one(tls: Tls | None, address: Address) -> Node:
             number = _said(tls, address, b"conf", "=").get("serverId", "")
             node = node._replace(leader_id=int(number) if number.isdecimal() else 0)
         return _with_counters(node, tls, address) if node.role and b"-fastzk-" in answer else node
+    except _SilenceError:
+        causes = "it may still read its snapshot, as its log would say, or be stopped"
+        return Node(text, fault=f"does not answer within {ANSWER_S_MAX:g} s, though its port is open: {causes}")
     except OSError as error:
         if tls is not None and tls.is_refused(error):
             return Node(text, fault=tls.explain(error))
@@ -312,11 +319,14 @@ def _answer(tls: Tls | None, address: Address, word: bytes) -> bytes:
     answer = b""
     with ExitStack() as opened:
         stream = opened.enter_context(socket.create_connection(address, timeout=ANSWER_S_MAX))
-        if tls is not None:
-            stream = opened.enter_context(tls.context().wrap_socket(stream, server_hostname=address.host))
-        stream.sendall(word)
-        while len(answer) < ANSWER_BYTES_MAX and not answer.startswith(_GREETING) and (part := stream.recv(4096)):
-            answer += part
+        try:
+            if tls is not None:
+                stream = opened.enter_context(tls.context().wrap_socket(stream, server_hostname=address.host))
+            stream.sendall(word)
+            while len(answer) < ANSWER_BYTES_MAX and not answer.startswith(_GREETING) and (part := stream.recv(4096)):
+                answer += part
+        except TimeoutError as late:
+            raise _SilenceError from late
     return answer
 
 
@@ -373,7 +383,8 @@ def _tell_troubles(nodes: Sequence[Node]) -> None:
         click.echo(f"\nAt {apart} a node stands alone, and takes writes that the others never see: {advice}.")
     if refused := ", ".join(node.node for node in nodes if node.is_tls_refused):
         advice = "mend that before any member is ended.  A node that is no member may just be ended"
-        click.echo(f"\nCertificates are refused between {refused} and other nodes, which the logs there name: {advice}.")
+        fault = f"Certificates are refused or missing between {refused} and other nodes"
+        click.echo(f"\n{fault}, which the logs there name: {advice}.")
     if unused := ", ".join(node.node for node in nodes if node.has_unused_files):
         click.echo(f"\nNew certificate files are not in use at {unused}, and its log says why: mend them before it is ended.")
     if stalled := [node.node for node in nodes if node.is_disk_stalled]:

@@ -405,7 +405,7 @@ class Supervisor:
         self._kill_workers(signal.SIGKILL, WORKER_END_S)
         self._close_listeners()  # a new start may be long in coming: who calls meanwhile is to go on to another node at once
         if self._is_ending and status in ENDED_AS_TOLD:
-            self._status = 0
+            self._end_as_told(status)
             return
         if status == STATUS_RESTART or (status == STATUS_FULL and self._has_room()):
             self._restart_later()
@@ -458,9 +458,18 @@ class Supervisor:
                 self._wait_for(self._engine_pid, ENGINE_END_S)
                 status = 1
             self._engine_pid = 0
-            self._status = 0 if status in ENDED_AS_TOLD else 2 if status == 2 else 1
+            if status in ENDED_AS_TOLD:
+                self._end_as_told(status)
+            else:
+                self._status = 2 if status == 2 else 1
         elif self._restart_s is not None:
-            self._status = 0
+            self._end_as_told(STATUS_RESTART)
+
+    def _end_as_told(self, engine_status: int) -> None:
+        """An engine that has ended in order has said so itself."""
+        self._status = 0
+        if engine_status:
+            logger.info("node %d ends as it was told to, amid a start", self._config.node_id)
 
     def _hand_over(self) -> None:
         """Returns when the engine leads no more, or when that is not to be waited for."""
