@@ -163,7 +163,7 @@ def test_a_node_that_gets_the_log_tells_how_much_is_to_come(tmp_path: Path, shim
         wait_for(faults.is_hanging, SECONDS, "its log to wait for the disk")
 
         def to_come() -> int:
-            told = re.search(r": (\d+) writes are still to come", four_letter_word(behind.zk, "envi"))
+            told = re.search(r": (\d+) (?:write is|writes are) still to come", four_letter_word(behind.zk, "envi"))
             return int(told[1]) if told else 0
 
         wait_for(lambda: 0 < to_come() <= writes + 1, SECONDS, "it to count no more than it has missed, with the session's end")

@@ -147,7 +147,7 @@ def test_each_page_leads_on_and_one_that_is_not_there_says_what_is(alone: Site) 
         assert len(links) > 3
         for link in links:
             assert alone.get(1, link)[0] == (401 if link == "/commands/snapshot" else 200), link
-    assert alone.get(1, "/metric") == (404, "there is no such page; there are /health/live, /health/ready, /metrics, /commands\n")
+    assert alone.get(1, "/metric") == (404, "there is no such page, only /health/live, /health/ready, /metrics, /commands\n")
     assert json.loads(alone.get(1, "/commands/nosuch")[1]) == {"command": "nosuch", "error": "Unknown command: nosuch"}
 
 

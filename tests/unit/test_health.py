@@ -28,6 +28,7 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({"ticks": 1}, 1, 0, "it has only just begun to listen for the others"),
         ({"leader_id": 2, "fetch_bytes": 4000, "fetched_bytes": 12}, 1, 0, "it fetches a snapshot: 12 of 4,000 bytes have come"),
         ({"leader_id": 2, "writes_lacked": 7}, 1, 0, "it has to catch up with node 2, which leads: 7 writes are still to come"),
+        ({"leader_id": 2, "writes_lacked": 1}, 1, 0, "it has to catch up with node 2, which leads: 1 write is still to come"),
         ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
         ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
         ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),

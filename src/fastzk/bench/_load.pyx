@@ -213,7 +213,7 @@ cdef class Load:
             self._turns(ended + DRAIN_S * SECOND_NS, 0)
             self.is_stopped = False
         if self.lost:
-            raise ConnectionError(f"the server closed {self.lost} of {self.lane_count} connections")
+            raise ConnectionError(f"the server closed at least {self.lost} of {self.lane_count} connections")
         return {
             "operations": counted,
             "elapsed_ns": ended - began,

@@ -22,7 +22,8 @@ def why_not_serving(facts: NodeFacts) -> str:
         return f"it hears its leader, node {facts.engine['leader_id']}, and is not heard by it: can it connect to the other nodes?"
     if facts.engine["leader_id"] and facts.engine["fetch_bytes"]:
         return f"it fetches a snapshot: {facts.engine['fetched_bytes']:,} of {facts.engine['fetch_bytes']:,} bytes have come"
-    left = f": {facts.engine['writes_lacked']:,} writes are still to come" if facts.engine["writes_lacked"] else ""
+    lacked = facts.engine["writes_lacked"]
+    left = f": {lacked:,} {'write is' if lacked == 1 else 'writes are'} still to come" if lacked else ""
     if facts.engine["leader_id"] and facts.is_rejoining:  # its workers may still know the leader of an engine that has ended
         return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level{left}"
     if facts.engine["leader_id"]:

@@ -42,7 +42,7 @@ class Site:
         page = self._pages.get(path)
         if page is None:
             there = ", ".join(each for each in self._pages if each)
-            return _text(HTTPStatus.NOT_FOUND, f"there is no such page; there are {there}")
+            return _text(HTTPStatus.NOT_FOUND, f"there is no such page, only {there}")
         return await page()
 
 
