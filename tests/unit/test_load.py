@@ -110,7 +110,7 @@ def test_a_reply_out_of_order_makes_a_run_worthless() -> None:
 
 
 def test_a_connection_that_ends_ends_the_run() -> None:
-    with judging(closes_after=50) as judge, pytest.raises(ConnectionError, match=r"closed [1-3] of 3 connections while loading"):
+    with judging(closes_after=50) as judge, pytest.raises(ConnectionError, match=r"closed at least [1-3] of 3 connections while"):
         run([judge.address], BRIEF)
 
 
