@@ -19,7 +19,6 @@ import time
 from collections.abc import Callable
 from functools import partial
 from itertools import chain
-from pathlib import Path
 from types import FrameType
 
 from fastzk import limits
@@ -34,6 +33,7 @@ from fastzk.node.process.cores import LOOK_S, Cores
 from fastzk.node.process.memory import memory_of
 from fastzk.node.process.restart import RESTARTS_MAX, RESTARTS_WITHIN_S, STATUS_FULL, STATUS_RESTART, Restarts, StartAnew
 from fastzk.node.process.restrictions import FILTER_ADVICE, say_restriction
+from fastzk.node.process.run_directory import RunDirectory
 from fastzk.node.security.secret_files import SecretFile
 from fastzk.node.worker.address_counts import tally_bytes
 from fastzk.raft.ready import HistoriesDiffer
@@ -46,7 +46,7 @@ from fastzk.storage.permissions import why_denied
 from fastzk.storage.recovery import RecoveryRefused
 from fastzk.storage.shm import HUGE_PAGE, create_shared, reopen_read_only
 from fastzk.storage.vote import VoteDamaged
-from fastzk.transport.listen import listen_all, listen_unix
+from fastzk.transport.listen import listen_all
 from fastzk.transport.lookup import Resolver, resolve
 from fastzk.transport.rings import SharedRings
 lazy from fastzk.node.engine.engine import Engine  # by the engine, once it is forked
@@ -137,7 +137,7 @@ class Supervisor:
         self._tally_fd = create_shared("fastzk-tally", tally_bytes(config.workers))
         os.pwrite(self._tally_fd, os.urandom(8), 0)  # what keeps strangers from choosing addresses that count as one
         self._rings = SharedRings.create(config.workers)
-        self._make_run_directory()
+        self._run_directory = RunDirectory(config.data_dir, self._directory.uid)
         self._ready_fd, self._engine_ready_fd = os.pipe()
         self._cores = Cores(config, self._directory.uid)
         self._engine_pid = 0
@@ -212,10 +212,7 @@ class Supervisor:
             self._wakeup.close()
             self._wakeup_write.close()
         self._close_listeners()
-        if self._run_elsewhere:
-            import shutil  # hardly ever needed, and with a megabyte of its own
-
-            shutil.rmtree(self._run_elsewhere, ignore_errors=True)
+        self._run_directory.leave()
         self._directory.close()
         if self._status == STATUS_RESTART:
             signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
@@ -249,29 +246,6 @@ class Supervisor:
     def _close_listeners(self) -> None:
         for listener in chain(*self._listeners.values()):
             listener.close()
-
-    def _make_run_directory(self) -> None:
-        """DATA/run, for the sockets over which the node's processes ask each other; or one among the temporary files, if the file
-        system has no sockets, as some of networks and of virtual machines.
-
-        Their address goes through a descriptor that children inherit: the path of a Unix socket is limited to 107 bytes, a data
-        directory's is not."""
-        path = self._config.data_dir / "run"
-        self._run_elsewhere: Path | None = None  # to be removed at the end
-        try:
-            self._run_fd = _open_emptied(path)
-            if not _has_sockets(self._run_fd):
-                os.close(self._run_fd)
-                import tempfile  # with shutil
-
-                path = self._run_elsewhere = Path(tempfile.gettempdir(), f"fastzk-{self._directory.uid:016x}")
-                self._run_fd = _open_emptied(path)
-                if os.fstat(self._run_fd).st_uid != os.geteuid():
-                    raise PermissionError(errno.EPERM, "belongs to another user")
-        except OSError as error:
-            why = "" if self._run_elsewhere else why_denied(OSError(error.errno, "", path))  # a stranger's is not to be taken over
-            why = why or "; it must be a directory of this node's own"
-            raise ConfigError(f"{path}: {error.strerror or error}{why}") from error
 
     # --- children
 
@@ -310,7 +284,7 @@ class Supervisor:
             uid=self._directory.uid,
             members=self._directory.members,
             stats_fd=self._stats_fd,
-            run_fd=self._run_fd,
+            run_fd=self._run_directory.fd,
             spare_cores=self._cores.beside_engine(),
         )
         Engine(setup).run()
@@ -336,7 +310,7 @@ class Supervisor:
                 stale_ms_max=config.leaderless_ms_max,
                 timeout_max_ms=config.session_timeout_ms_max,
                 places=config.workers,
-                run_fd=self._run_fd,
+                run_fd=self._run_directory.fd,
                 data_dir=str(config.data_dir),
                 words=sorted(config.words),
                 conf=config_lines(config),
@@ -367,7 +341,8 @@ class Supervisor:
 
         os.close(self._arena_fd)
         fds = self._fds("admin"), self._fds("metrics")
-        run_http(HttpConfig(self._config, *fds, arena_fd=self._arena_fd_read_only, stats_fd=self._stats_fd, run_fd=self._run_fd))
+        run_fd = self._run_directory.fd
+        run_http(HttpConfig(self._config, *fds, arena_fd=self._arena_fd_read_only, stats_fd=self._stats_fd, run_fd=run_fd))
 
     def _start_workers(self) -> None:
         now_s = time.monotonic()
@@ -555,27 +530,6 @@ class Supervisor:
         """Where it listens; for a name its addresses, too."""
         hosts = [str(listener.getsockname()[0]) for listener in self._listeners[name]]
         return str(address) if hosts == [address.host] else f"{address} ({' and '.join(hosts)})"
-
-
-def _open_emptied(path: Path) -> int:
-    """A directory of the node's own, made if need be.  What a node that was killed has left there goes: the data directory is
-    locked, so nobody uses it but a backup, for a moment."""
-    path.mkdir(mode=0o700, exist_ok=True)
-    for left in path.iterdir():
-        if left.is_socket():
-            left.unlink(missing_ok=True)
-    return os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-
-
-def _has_sockets(directory_fd: int) -> bool:
-    """Whether Unix sockets can be made in a directory."""
-    path = f"/proc/self/fd/{directory_fd}/probe"
-    try:
-        listen_unix(path).close()
-        os.unlink(path)
-    except OSError:
-        return False
-    return True
 
 
 def _say_error(error: BaseException) -> int:
