@@ -98,7 +98,8 @@ def test_an_error_makes_a_run_worthless_and_is_named() -> None:
     assert result.first_error == -101
     assert result.errors > 100
     assert f"{result.errors} errors, the first NO_NODE (-101) of {result.first_error_operation}" in result.describe_faults()
-    assert "; 1,500 requests still unanswered long after the end" in replace(result, unanswered=1500).describe_faults()
+    told = replace(result, unanswered=1500).describe_faults()
+    assert "; 1,500 requests still unanswered long after the end (does a node hang? see fastzk status;" in told
     assert result.first_error_operation in ("get", "set")
 
 
@@ -110,7 +111,7 @@ def test_a_reply_out_of_order_makes_a_run_worthless() -> None:
 
 
 def test_a_connection_that_ends_ends_the_run() -> None:
-    with judging(closes_after=50) as judge, pytest.raises(ConnectionError, match=r"closed at least [1-3] of 3 connections while"):
+    with judging(closes_after=50) as judge, pytest.raises(ConnectionError, match=r"at least [1-3] of 3 connections while the"):
         run([judge.address], BRIEF)
 
 
@@ -137,7 +138,7 @@ def test_every_message_of_the_native_protocol_has_one_batch(batch: int) -> None:
 
 
 def test_a_native_server_that_says_goodbye_ends_the_run() -> None:
-    with judging_natively(closes_after=50) as judge, pytest.raises(ConnectionError, match="while loading"):
+    with judging_natively(closes_after=50) as judge, pytest.raises(ConnectionError, match="while the bench was loading"):
         run([judge.address], NATIVE)
 
 

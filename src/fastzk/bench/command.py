@@ -29,7 +29,7 @@ from fastzk.errors import ConfigurationError, FastzkError
 
 JSON_VERSION = 1
 STATUS_CLEAN, STATUS_WORTHLESS, STATUS_USAGE = 0, 1, 2
-WHY_CLOSED = "a server does when it ends or has lost its majority (fastzk status), or for a request above its --max-request-bytes"
+WHY_CLOSED = "a node has ended or lost its majority (fastzk status says which), or a request is above its --max-request-bytes"
 MIXED = {"get": 90, "set": 10}
 LABELS = {"p50": "p50", "p90": "p90", "p99": "p99", "p999": "p99.9", "max": "max"}
 

@@ -225,7 +225,7 @@ def run_all(loads: Sequence[Load], work: Callable[[Load], Counts], phase: str, t
                 try:
                     return [future.result() for future in running], is_interrupted
                 except ConnectionError as error:
-                    raise ConnectionError(f"{error} while {phase}") from None
+                    raise ConnectionError(f"{error} while the bench was {phase}") from None
             now, before = time.monotonic(), answered
             answered = sum(load.answered for load in loads)
             if tell is not None:

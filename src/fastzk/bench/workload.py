@@ -138,9 +138,8 @@ class Result:
         if self.disorders:
             told.append(f"{self.disorders:,} replies out of order")
         if self.unanswered:
-            told.append(
-                f"{self.unanswered:,} requests still unanswered long after the end (too much under way? try a smaller --window)"
-            )
+            causes = "does a node hang? see fastzk status; is too much under way? try a smaller --window"
+            told.append(f"{self.unanswered:,} requests still unanswered long after the end ({causes})")
         return "; ".join(told)
 
 
