@@ -4,6 +4,7 @@ Method: real nodes, of which one is far behind.  A lease on the leader's snapsho
 hangs; a directory in its place makes it fail.  Its log is open already, so there a shim (faults.c) makes the reads wait."""
 
 import fcntl
+import os
 import re
 import shutil
 import signal
@@ -163,9 +164,23 @@ def test_a_node_that_gets_the_log_tells_how_much_is_to_come(tmp_path: Path, shim
         wait_for(faults.is_hanging, SECONDS, "its log to wait for the disk")
 
         def to_come() -> int:
-            told = re.search(r": (\d+) (?:write is|writes are) still to come", four_letter_word(behind.zk, "envi"))
+            told = re.search(r": (\d+) (?:write is|writes are) still to be applied", four_letter_word(behind.zk, "envi"))
             return int(told[1]) if told else 0
 
         wait_for(lambda: 0 < to_come() <= writes + 1, SECONDS, "it to count no more than it has missed, with the session's end")
         faults.end()
         nodes.wait_all_serving()
+
+
+def test_the_others_say_that_a_follower_hangs_and_it_blames_nobody(tmp_path: Path) -> None:
+    with Ensemble(3, tmp_path) as nodes:
+        hanging, other = nodes.followers()
+        others = (nodes.leader(), other)
+        os.kill(hanging.engine_pid(), signal.SIGSTOP)
+        try:
+            missed = f"node {hanging.number} has not been heard for seconds"
+            wait_for(lambda: all(missed in node.log_tail() for node in others), SECONDS, "both to miss it")
+        finally:
+            os.kill(hanging.engine_pid(), signal.SIGCONT)
+        wait_for(lambda: all(f"node {hanging.number} is heard again" in node.log_tail() for node in others), SECONDS, "its return")
+        assert "has not been heard" not in hanging.log_tail()

@@ -13,6 +13,7 @@ from fastzk.node.http.health import STILL_S_MAX, live, ready
 MEMBERS = "".join(f"server.{n}=zk{n}:2881:0:participant\n" for n in (1, 2, 3)) + "server.4=zk4:2881:0:observer\nversion=0"
 LOOKING = dataclasses.replace(FACTS, is_serving=False, mode="looking", membership=MEMBERS, engine=FACTS.engine | {"ticks": 900})
 FULL = "its disk is full, and its log waits for room, with all writes and new clients; it goes on by itself"
+BEHIND = "it has to catch up with node 2, which leads"
 CONNECT = "can it connect to the other nodes?"
 FOREIGN = "are not of one ensemble, or not of one restore or import"
 NODE_2, NODE_3, NODE_4 = 1 << 2, 1 << 3, 1 << 4
@@ -25,11 +26,12 @@ NO_NODE_2, UNSOUND = "nothing is heard of node 2 at zk2:2881", "they are new or 
         ({"ticks": 0}, 0, 0, "it reads its snapshot and its log"),
         ({}, 1, 7, "the engine has stood still for 7 s"),
         ({}, 0, 0, "no worker answers; they are started anew when they have ended"),
+        ({"ticks": 1}, 0, 0, "it has only just read its log, and its workers begin"),
         ({"ticks": 1}, 1, 0, "it has only just begun to listen for the others"),
         ({"leader_id": 2, "fetch_bytes": 4000, "fetched_bytes": 12}, 1, 0, "it fetches a snapshot: 12 of 4,000 bytes have come"),
-        ({"leader_id": 2, "writes_lacked": 7}, 1, 0, "it has to catch up with node 2, which leads: 7 writes are still to come"),
-        ({"leader_id": 2, "writes_lacked": 1}, 1, 0, "it has to catch up with node 2, which leads: 1 write is still to come"),
-        ({"leader_id": 2}, 1, 0, "it has to catch up with node 2, which leads"),
+        ({"leader_id": 2, "writes_lacked": 7}, 1, 0, f"{BEHIND}: 7 writes are still to be applied"),
+        ({"leader_id": 2, "writes_lacked": 1}, 1, 0, f"{BEHIND}: 1 write is still to be applied"),
+        ({"leader_id": 2}, 1, 0, BEHIND),
         ({"leader_id": 2, "unheard": 1}, 1, 0, f"it hears its leader, node 2, and is not heard by it: {CONNECT}"),
         ({"outside": 1, "heard_first": NODE_3}, 1, 0, "it is no member of its ensemble: end it, or add it again by reconfig"),
         (

@@ -17,6 +17,7 @@ cdef class EngineStatus:
     cdef long long _syncs
     cdef long long _syncs_ns
     cdef object _elections
+    cdef object _absences
     cdef object _node_id
     cdef bint _has_peers
     cdef long long _memory_limit

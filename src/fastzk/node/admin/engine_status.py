@@ -1,8 +1,8 @@
 """What the engine tells of itself, for the four-letter words: numbers in the page that the node's processes share, and the roll
 of the sessions to a worker that asks.
 
-Rule: it only looks, and tells the log when a disk stalls; it costs nothing that grows while nobody asks.  Rule: a roll is called
-in pieces, one in each turn of the engine, which has an ensemble to lead."""
+Rule: it only looks, and tells the log when a disk stalls or a member falls silent; it costs nothing that grows while nobody asks.
+Rule: a roll is called in pieces, one in each turn of the engine, which has an ensemble to lead."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fastzk._core.apply.machine import RULES
 from fastzk._core.apply.session_list import list_sessions
 from fastzk._core.memory.arena import Arena
+from fastzk.node.admin.absences import Absences
 from fastzk.node.admin.counter_page import StatsPage
 from fastzk.node.admin.counters import FOREIGN, HEARD
 from fastzk.node.admin.elections import ElectionCounts
@@ -49,6 +50,7 @@ class EngineStatus:
         self._proposals = self._bytes_last = self._bytes_min = self._bytes_max = 0
         self._proposals_waited = self._syncs = self._syncs_ns = 0
         self._elections = ElectionCounts()
+        self._absences = Absences()
         self._node_id = setup.config.node_id
         self._has_peers = bool(setup.config.peers)
         self._memory_limit = memory_of(setup.config).limit
@@ -114,6 +116,7 @@ class EngineStatus:
         voters = set(filter(peer.membership.has_voter, close))
         self._look_at_disk(peer, now_ms, lacks_room)
         self._elections.look(peer.leader_id, peer.epoch, now_ms, is_own=peer.is_leading())
+        self._absences.look(peer.membership.ids, heard)
         if self._first_committed < 0:
             self._first_committed = peer.committed_index
         values = {

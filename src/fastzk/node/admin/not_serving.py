@@ -10,6 +10,11 @@ FIRST_MS = 1000  # nodes that run have been heard by then, as a rule
 ENGINE_STILL = "its engine stands still: was it stopped, or swapped out?"
 
 
+def has_just_begun(facts: NodeFacts) -> bool:
+    """Whether its engine is in the first second behind its start."""
+    return facts.engine["ticks"] * TEND_TICKS * TICK_MS <= FIRST_MS
+
+
 def why_not_serving(facts: NodeFacts) -> str:
     """What is missing, as far as its engine has said."""
     if not facts.engine["ticks"]:
@@ -23,7 +28,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     if facts.engine["leader_id"] and facts.engine["fetch_bytes"]:
         return f"it fetches a snapshot: {facts.engine['fetched_bytes']:,} of {facts.engine['fetch_bytes']:,} bytes have come"
     lacked = facts.engine["writes_lacked"]
-    left = f": {lacked:,} {'write is' if lacked == 1 else 'writes are'} still to come" if lacked else ""
+    left = f": {lacked:,} {'write is' if lacked == 1 else 'writes are'} still to be applied" if lacked else ""
     if facts.engine["leader_id"] and facts.is_rejoining:  # its workers may still know the leader of an engine that has ended
         return f"it is new or has lost data, and does not count before node {facts.engine['leader_id']} has brought it level{left}"
     if facts.engine["leader_id"]:
@@ -48,7 +53,7 @@ def why_not_serving(facts: NodeFacts) -> str:
     if not known or (is_founded and len(voters) - len(missing) - is_unsound - others_unsound >= needed):
         unheard = f", or the others follow one that is not heard here: {_named(silent)}" if silent else ""
         return f"no leader is known; an election is under way{unheard}"
-    if silent and facts.engine["ticks"] * TEND_TICKS * TICK_MS <= FIRST_MS:
+    if silent and has_just_begun(facts):
         return "it has only just begun to listen for the others"
     reasons = []
     if silent:

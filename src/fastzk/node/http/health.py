@@ -9,7 +9,7 @@ Rule: who starts, reads a long log or has lost its ensemble is live: whoever is 
 from http import HTTPStatus
 
 from fastzk.node.admin.four_letter_words import NodeFacts
-from fastzk.node.admin.not_serving import why_not_serving
+from fastzk.node.admin.not_serving import has_just_begun, why_not_serving
 
 STILL_S_MAX = 30
 
@@ -45,6 +45,8 @@ def _obstacle(facts: NodeFacts, answering: int, still_s: int) -> str:
             return f"the engine has stood still for {still_s} s"
         if not answering and facts.open_descriptors >= facts.descriptors_max:
             return f"its workers have used up their {facts.descriptors_max} descriptors; allow more (ulimit -n, LimitNOFILE)"
+        if not answering and has_just_begun(facts):
+            return "it has only just read its log, and its workers begin"
         if not answering:
             return "no worker answers; they are started anew when they have ended"
     return why_not_serving(facts)
