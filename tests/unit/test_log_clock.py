@@ -149,6 +149,25 @@ def test_rules_hold_once_every_member_knows_them() -> None:
     assert common.lacking(membership, NOW + 9 * ASK_MS, NOW + 9 * ASK_MS) == [], "who is not asked any more has not gone back"
 
 
+@pytest.mark.parametrize(
+    ("is_first", "said", "is_due"),
+    [
+        pytest.param(True, Clock(WALL, RULES, RULES), True, id="a founder's word counts for the first leader"),
+        pytest.param(False, Clock(WALL, RULES, RULES), False, id="a later one asks anew"),
+        pytest.param(True, Clock(WALL, RULES - 1, RULES - 1), False, id="a founder of an earlier version"),
+        pytest.param(True, Clock(WALL, RULES, 0), False, id="a founder whose directory an earlier version has made"),
+    ],
+)
+def test_an_election_that_takes_long(is_first: bool, said: Clock, is_due: bool) -> None:
+    arena = Arena.create(bytearray(1 << 20))
+    format_tree(arena)
+    settings, membership, later = AgreedSettings(1, Machine(arena, 1), 0, Links()), Membership(THREE), NOW + 20 * ASK_MS
+    settings.on_message(2, said, NOW, WALL)
+    settings.on_message(3, Clock(WALL, RULES, RULES), later, WALL + later - NOW)
+    settings.begin(later, WALL + later - NOW, membership, is_first=is_first)
+    assert settings.are_rules_due(later + ASK_MS, membership) is is_due
+
+
 def test_a_node_that_is_alone_asks_nobody() -> None:
     arena = Arena.create(bytearray(1 << 20))
     format_tree(arena)

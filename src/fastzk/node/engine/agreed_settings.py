@@ -61,8 +61,12 @@ class AgreedSettings:
         """This node is new: whoever comes to lead need not ask it."""
         self._nodes.send_all(Clock(wall_ms, RULES, self._first_rules))
 
-    def begin(self, now_ms: int, wall_ms: int, membership: Membership) -> list[tuple[int, bytes]]:
-        """This node begins to lead.  The log may have rested for long, and what it says of the rules is not applied yet."""
+    def begin(self, now_ms: int, wall_ms: int, membership: Membership, *, is_first: bool = False) -> list[tuple[int, bytes]]:
+        """This node begins to lead.  The log may have rested for long, and what it says of the rules is not applied yet.
+
+        is_first: the log is empty.  Then what the founders have said of the rules counts, however long the election took."""
+        if is_first:
+            self._heard = {node_id: (message, now_ms) for node_id, (message, _) in self._heard.items()}
         return self._set_clock(now_ms, wall_ms, membership, may_fall=False)
 
     def tick(self, now_ms: int, wall_ms: int, membership: Membership) -> list[tuple[int, bytes]]:

@@ -569,7 +569,8 @@ class NodeCore:
     def _begin_epoch(self) -> None:
         logger.info("node %d leads epoch %#x", self._config.node_id, self.peer.epoch)
         self._is_desk_open = True
-        self._pending.put_back(self._agreed_settings.begin(self._now_ms, self._wall_ms, self.peer.membership))
+        is_first = self.peer.last_index == 0
+        self._pending.put_back(self._agreed_settings.begin(self._now_ms, self._wall_ms, self.peer.membership, is_first=is_first))
         # Random, so that no block of one history is ever equal to one of another.
         self.proposing.propose_block([make_entry(OpCode.EPOCH, self._world.random.randbytes(16))], 1)
         self._tells.began_to_lead(self._now_ms)
