@@ -141,6 +141,16 @@ def test_a_node_that_lost_its_disk_comes_back_with_the_peers_of_its_first_day(di
         assert "node 3 has data, and --peers does not name it" in first.log_tail()
 
 
+def test_status_begins_no_look_after_its_wait_is_over(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        told = fastzk(tmp_path, "status", "--wait", "1", f"127.0.0.1:{silent.getsockname()[1]}", code=1).stdout
+        assert "does not answer within 2 s" in told
+        silent.setblocking(False)
+        silent.accept()[0].close()
+        with pytest.raises(BlockingIOError):
+            silent.accept()
+
+
 def test_status_warns_that_nobody_names_the_members_only_if_that_is_so_in_the_end(disk: Path, tmp_path: Path) -> None:
     ensemble = Ensemble(1, disk)
     words = ["-s", ensemble.native_hosts, "--timeout", "1", "status"]

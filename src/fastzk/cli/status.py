@@ -169,21 +169,20 @@ def _apart(nodes: Sequence[Node]) -> list[str]:
 
 
 def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> tuple[list[Node], bool]:
-    """How they are once all serve, or so much later; and what _asked() says of them."""
+    """How they are once all serve, or so much later; and what _asked() says of them.  A look that has begun is finished."""
     ends, was_alone = time.monotonic() + wait_s, False
     while True:
-        is_last = time.monotonic() >= ends
         try:
             asked, are_all = _asked(connection, addresses)
             nodes = _look(connection, asked)
             if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
                 nodes += unknown_voters(_ports(connection), is_tls=connection.place.is_tls)
             # Members that have just begun do not say yet that there are others.
-            if is_last or (_serve(nodes) and (asked or was_alone)):
+            if time.monotonic() >= ends or (_serve(nodes) and (asked or was_alone)):
                 return nodes, are_all
             was_alone = not asked
         except _NotToldYet, ClientTimeoutError, ConnectionLoss:  # the server in use may be the one that is restarted
-            if is_last:
+            if time.monotonic() >= ends:
                 raise
         time.sleep(max(0.0, min(EVERY_S, ends - time.monotonic())))
 
