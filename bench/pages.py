@@ -18,7 +18,7 @@ from plots import PLOTS, Picture, draw, split
 from processor_time import STOLEN_PERCENT_MAX
 from reasons import REASONS
 from results import Results, Series, Spread, gather, number
-from verdicts import Row, judge, unmatched
+from verdicts import SWING_MAX, Row, judge, unmatched
 
 TEMPLATES = Path(__file__).resolve().parent / "templates"
 SVG_BYTES_MAX = 100_000  # of all plots together: they are part of the repository
@@ -135,6 +135,8 @@ def content(results: Results) -> dict[str, Any]:
         "small": sorted(name for name, run in runs.items() if run.scale != 1.0),
         "broken": sorted(name for name, run in runs.items() if not run.is_whole),
         "disturbed": [told for name in sorted(runs) if (told := disturbance_of(results, name))],
+        "unsteady": list(dict.fromkeys(row.goal.what for row in rows if row.swing > SWING_MAX)),
+        "swing_max": f"{SWING_MAX:g}",
         "tables": {name: table_of(found) for name in results.scenarios if (found := results.find(name))},
     }
 

@@ -4,6 +4,7 @@ Rules: a goal is judged by the median of the turns; one that the median reaches 
 not is said to hold "at the median".  What no figure speaks of is "not measured", with the reason, and so is what more than one
 series could be meant by: no figure is picked for being the better one."""
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
@@ -14,6 +15,7 @@ from results import Results, Series, Spread, ratios
 
 Verdict = Literal["holds", "holds at the median", "falls short", "not measured"]
 ZOOKEEPER = "zookeeper"
+SWING_MAX = 3.0  # of a rate, its highest turn to its lowest; on a quiet virtual machine it reaches 2
 
 
 @dataclass(frozen=True)
@@ -28,6 +30,7 @@ class Row:
     figure: Spread | None = None
     ratio: Spread | None = None  # to what the goal compares with
     zookeeper: Spread | None = None  # ratio to ZooKeeper's figure under the same conditions
+    swing: float = 1.0  # of a rate and what it is compared with, the greater
 
 
 def judge(goal: Goal, results: Results) -> Row:
@@ -45,6 +48,7 @@ def judge(goal: Goal, results: Results) -> Row:
         conditions=mine.conditions,
         figure=mine.spread,
         zookeeper=_spread(ratios(mine, theirs[0])) if len(theirs) == 1 else None,
+        swing=_swing(mine),
     )
     if goal.beside is None:
         return _decided(row, mine.values)
@@ -57,9 +61,9 @@ def judge(goal: Goal, results: Results) -> Row:
         {**(goal.conditions if not beside.scenario else {}), **beside.conditions},
     )
     found = ratios(mine, other) if other else []
-    if not found:
+    if other is None or not found:
         return replace(row, why=why or "what it is compared with is zero")
-    return _decided(replace(row, ratio=_spread(found)), found)
+    return _decided(replace(row, ratio=_spread(found), swing=max(row.swing, _swing(other))), found)
 
 
 def _decided(row: Row, values: Sequence[float]) -> Row:
@@ -67,6 +71,14 @@ def _decided(row: Row, values: Sequence[float]) -> Row:
     if verdict == "holds" and not all(map(row.goal.holds_for, values)):
         verdict = "holds at the median"
     return replace(row, verdict=verdict)
+
+
+def _swing(series: Series) -> float:
+    """Latencies are left out: their tails differ so on any machine."""
+    spread = series.spread
+    if series.unit != "1/s" or not spread.high:
+        return 1.0
+    return spread.high / spread.low if spread.low else math.inf
 
 
 def _spread(values: Sequence[float]) -> Spread | None:

@@ -181,6 +181,18 @@ def test_turns_that_were_disturbed_are_told_though_their_scenario_was_quiet_in_t
         assert "to other machines: versus up to 26 % in 2 of 4 turns." in page
 
 
+@pytest.mark.parametrize(("ours", "theirs", "is_told"), [(2.9, 2.9, False), (3.1, 1.0, True), (1.0, 3.1, True), (0.0, 1.0, True)])
+def test_rates_that_swing_are_told_though_no_time_was_stolen(tmp_path: Path, ours: float, theirs: float, is_told: bool) -> None:
+    path, goal = tmp_path / "figures.jsonl", GOALS[0]
+    with Book(path) as book:
+        for system, second in (("fastzk", ours), ("zookeeper", theirs)):
+            for turn, factor in enumerate((1.0, second), 1):
+                book.note(Figure(goal.scenario, system, goal.measure, 1e5 * factor, "1/s", goal.conditions, turn))
+    found = made(path, tmp_path)
+    for page in (found.html, found.markdown):
+        assert (f"more than 3 times the rate of another, so take again: {goal.what}." in page) == is_told
+
+
 def test_a_line_that_is_no_figure_is_told(book: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lines, torn = book.read_text().splitlines(), tmp_path / "torn.jsonl"
     torn.write_text("\n".join([*lines[:3], lines[3][: len(lines[3]) // 2], *lines[4:]]) + "\n")
