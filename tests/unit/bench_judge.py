@@ -31,6 +31,7 @@ class Manners:
     pauses_after: int = 0
     pause_s: float = 0.0
     has_session: bool = True
+    mute_from: tuple[int, int] = (0, 0)  # an operation, and the one of a connection from which on nothing is answered
     on_get: Callable[[int], None] = lambda count: None
 
 
@@ -54,11 +55,16 @@ class Judge:
             if not self.manners.has_session:
                 return
             self.answer(stream, GREETED)
-            zxid, op, gets = 0, 0, 0
+            zxid, op, gets, seen = 0, 0, 0, Counter[int]()
             while op != CLOSE:
                 payload = receive_frame(stream)
                 xid, op = struct.unpack_from(">ii", payload)
                 gets += op == GET
+                seen[op] += 1
+                if (op, seen[op]) == self.manners.mute_from:
+                    while stream.recv(4096):
+                        pass
+                    return
                 err, shift = self.judge(op, payload, gets)
                 if gets and gets == self.manners.closes_after:
                     return

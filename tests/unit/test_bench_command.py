@@ -135,7 +135,7 @@ def test_a_connection_lost_under_load_has_status_1(capsys: pytest.CaptureFixture
     with judging(closes_after=10) as judge:
         assert main([host_of(judge), *BRIEF]) == 1
     told = capsys.readouterr().err
-    assert told.startswith("fastzk-bench: the server closed at least ")
+    assert told.startswith(f"fastzk-bench: {host_of(judge)} closed at least ")
     assert "--max-request-bytes" in told
 
 

@@ -3,6 +3,8 @@
 Method: the histogram's places against plain arithmetic, and runs against a small server of the protocol that judges each
 request (bench_judge.py) and answers wrongly or late on request."""
 
+import socket
+import time
 from collections import Counter
 from dataclasses import replace
 
@@ -11,6 +13,7 @@ from bench_judge import CLOSE, CREATE, DELETE, GET, MULTI, SET, judging, judging
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fastzk.bench import connections, load
 from fastzk.bench._load import bucket, bucket_floor
 from fastzk.bench.load import OPERATIONS, Interrupted, Progress, Result, UnreachableError, Workload, percentiles, run
 
@@ -113,6 +116,42 @@ def test_a_reply_out_of_order_makes_a_run_worthless() -> None:
 def test_a_connection_that_ends_ends_the_run() -> None:
     with judging(closes_after=50) as judge, pytest.raises(ConnectionError, match=r"at least [1-3] of 3 connections while the"):
         run([judge.address], BRIEF)
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_of_several_servers_the_one_that_closes_is_named(threads: int) -> None:
+    with judging() as sound, judging(closes_after=5) as judge, pytest.raises(ConnectionError) as raised:
+        run([sound.address, judge.address], replace(BRIEF, threads=threads, operations=0, duration_s=0.5))
+    assert str(raised.value).startswith(f"127.0.0.1:{judge.address[1]} closed at least 1 of ")
+
+
+def test_of_several_servers_the_one_that_hangs_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 2.0)  # for the goodbye
+    with judging() as sound, judging(mute_from=(GET, 5)) as judge:
+        result = run([sound.address, judge.address], replace(BRIEF, operations=0, duration_s=0.5))
+    assert f"4 requests still unanswered by 127.0.0.1:{judge.address[1]} long after" in result.describe_faults()
+
+
+def test_a_server_that_hangs_amid_preparing_is_not_waited_for_an_hour(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(load, "SILENCE_S_MAX", 1.0)
+    with judging(mute_from=(CREATE, 5)) as judge, pytest.raises(RuntimeError) as raised:
+        run([judge.address], BRIEF)
+    assert str(raised.value).startswith(f"no answer from 127.0.0.1:{judge.address[1]} for 1 s while the bench was preparing")
+
+
+def test_a_server_that_does_not_answer_the_first_write_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 1.0)
+    with judging(mute_from=(CREATE, 1)) as judge, pytest.raises(UnreachableError, match=f":{judge.address[1]}: no answer within"):
+        run([judge.address], BRIEF)
+
+
+def test_a_silent_port_is_waited_for_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 1.5)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        began = time.monotonic()
+        with pytest.raises(UnreachableError, match=r"no session within 1\.5 s, though its port is open"):
+            run([silent.getsockname()], BRIEF)
+        assert time.monotonic() - began < 3.0
 
 
 def test_a_server_that_gives_no_session_is_named() -> None:

@@ -20,6 +20,7 @@ class Counts(TypedDict):
     first_error_operation: str
     disorders: int
     unanswered: int
+    unanswered_by: list[str]
     unsent: int
 
 def bucket(value: int) -> int: ...
@@ -40,6 +41,7 @@ class Load:
         batch: int = 0,
         interval_ns: float = 0,
         tolerated: int = 0,
+        hosts: Sequence[str] = (),
     ) -> Load: ...
     def run(self, warm_up_ns: int, duration_ns: int, operations_max: int = 0) -> Counts: ...
     def stop(self) -> None: ...

@@ -128,6 +128,7 @@ cdef class Load:
     cdef int epoll
     cdef Requests requests
     cdef object sockets
+    cdef object hosts
     cdef uint64_t base_ns    # when the open loop's request 0 was due
     cdef uint64_t due        # the open loop's next request to be looked at
     cdef uint64_t left       # requests that may still be sent
@@ -145,8 +146,8 @@ cdef class Load:
     cdef readonly uint64_t answered
 
     def __cinit__(self, sockets not None, Requests requests not None, *, uint32_t window, uint32_t batch=0, double interval_ns=0,
-                  int32_t tolerated=0):
-        """With `batch` these are sockets of pyzmq, else of TCP."""
+                  int32_t tolerated=0, hosts=()):
+        """With `batch` these are sockets of pyzmq, else of TCP.  hosts: what each leads to, for messages."""
         cdef uint32_t i
         cdef lane_t *lane
         self.epoll = -1
@@ -159,6 +160,7 @@ cdef class Load:
         self.tolerated = tolerated
         self.requests = requests
         self.sockets = sockets
+        self.hosts = hosts
         self.lanes = <lane_t *>calloc(self.lane_count, sizeof(lane_t))
         self.epoll = epoll_create1(EPOLL_CLOEXEC)
         if self.lanes == NULL or self.epoll < 0:
@@ -213,7 +215,9 @@ cdef class Load:
             self._turns(ended + DRAIN_S * SECOND_NS, 0)
             self.is_stopped = False
         if self.lost:
-            raise ConnectionError(f"the server closed at least {self.lost} of {self.lane_count} connections")
+            closing = self._hosts_of([i for i in range(self.lane_count) if self.lanes[i].is_lost])
+            who = ", ".join(closing) or "the server"
+            raise ConnectionError(f"{who} closed at least {self.lost} of {self.lane_count} connections")
         return {
             "operations": counted,
             "elapsed_ns": ended - began,
@@ -222,8 +226,12 @@ cdef class Load:
             "first_error_operation": (*OPERATIONS, "create", "delete")[self.first_error_kind] if self.first_error else "",
             "disorders": self.disorders,
             "unanswered": self.under_way,
+            "unanswered_by": self._hosts_of([i for i in range(self.lane_count) if self.lanes[i].count]),
             "unsent": unsent,
         }
+
+    cdef list _hosts_of(self, list lanes):
+        return sorted({self.hosts[i] for i in lanes}) if self.hosts else []
 
     def histogram(self, bint of_writes) -> list:
         """How many latencies of the last run belong into each place, see bucket_floor."""

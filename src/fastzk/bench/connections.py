@@ -119,10 +119,18 @@ def begin(address: Address, number: int, tunnels: Tunnels | None = None) -> sock
 
 
 def is_sent_away(stream: socket.socket) -> bool:
-    """Waits for the first byte of an answer; True when the connection was closed instead."""
-    with suppress(OSError):
+    """Waits for the first byte of an answer; True when the connection was closed instead.  Raises TimeoutError."""
+    try:
         return not stream.recv(1, socket.MSG_PEEK)
-    return False
+    except TimeoutError:
+        raise
+    except OSError:
+        return False  # await_session() finds out why
+
+
+def silent(address: Address, number: int) -> NoReturn:
+    """Raises UnreachableError of a server that does not answer GREETING."""
+    refused(address, number, f"no session within {CONNECT_S_MAX:g} s, though its port is open: it may still start, or hang")
 
 
 def await_session(stream: socket.socket, address: Address, number: int, tunnels: Tunnels | None = None) -> None:
@@ -130,7 +138,7 @@ def await_session(stream: socket.socket, address: Address, number: int, tunnels:
     try:
         check_greeted(receive_frame(stream))
     except TimeoutError:
-        refused(address, number, f"no session within {CONNECT_S_MAX:g} s")
+        silent(address, number)
     except OSError as error:
         why = str(error)
         if why.startswith("closed") or isinstance(error, ConnectionResetError | BrokenPipeError):
@@ -163,13 +171,17 @@ def connections(hosts: Sequence[Address], count: int, tunnels: Tunnels | None = 
             for number in numbers:
                 streams.append(begin(hosts[number % len(hosts)], number, tunnels))
             for number in numbers:
+                address = hosts[number % len(hosts)]
                 for _ in range(TRIES_MAX - 1):
-                    if not is_sent_away(streams[number]):
-                        break
+                    try:
+                        if not is_sent_away(streams[number]):
+                            break
+                    except TimeoutError:
+                        silent(address, number)
                     streams[number].close()
                     time.sleep(PAUSE_S)
-                    streams[number] = begin(hosts[number % len(hosts)], number, tunnels)
-                await_session(streams[number], hosts[number % len(hosts)], number, tunnels)
+                    streams[number] = begin(address, number, tunnels)
+                await_session(streams[number], address, number, tunnels)
         yield streams
         # Who does not answer a goodbye has been measured all the same; its sessions end by their timeout.
         with suppress(OSError):

@@ -8,6 +8,7 @@ again and again, preparing too, is asked by the compiled load; Ctrl-C is heard m
 How it works: each thread runs a Load (compiled, without the GIL) over its part of the connections, and this one waits for
 them, telling once a second how far they are."""
 
+import math
 import random
 import resource
 import socket
@@ -21,6 +22,7 @@ from pathlib import Path
 
 import zmq
 
+from fastzk.addresses import Address as Host
 from fastzk.bench._load import Load
 from fastzk.bench._requests import OPERATIONS, Requests
 from fastzk.bench.connections import (
@@ -36,6 +38,7 @@ from fastzk.bench.connections import (
     native_links,
     receive,
     receive_frame,
+    refused,
 )
 from fastzk.bench.workload import Result, Workload, error_name, percentiles
 from fastzk.text_files import password_of
@@ -68,6 +71,8 @@ __all__ = [
 
 PREPARE_WINDOW = 500  # requests sent ahead while the znodes are made
 PREPARE_S_MAX = 3600.0
+SILENCE_S_MAX = SESSION_TIMEOUT_MS / 1000  # without any answer, while znodes are made or removed
+WHY_SILENT = "does a node hang, or has it no majority? see fastzk status"
 NODE_EXISTS, NO_NODE, NOT_EMPTY = -110, -101, -111
 NUMBERS = 10**8  # a run's and thread's number has eight digits
 
@@ -107,7 +112,11 @@ def run(hosts: Sequence[Address], workload: Workload, tell: Tell | None = None) 
             threads = min(workload.threads, len(opened))
             number = random.randrange(NUMBERS)
             requests += [new_requests(workload, (number + thread) % NUMBERS) for thread in range(threads)]
-            loads = [new_load(workload, opened[thread::threads], requests[thread], len(opened)) for thread in range(threads)]
+            names = [str(Host(*hosts[each % len(hosts)])) for each in range(len(opened))]
+            loads = [
+                new_load(workload, opened[thread::threads], requests[thread], len(opened), names[thread::threads])
+                for thread in range(threads)
+            ]
             result, is_interrupted = measure(loads, workload, tell)
             if workload.is_cleaning:
                 remove_own(loads, requests, tell)
@@ -166,14 +175,15 @@ def new_requests(workload: Workload, number: int) -> Requests:
     )
 
 
-def new_load(workload: Workload, opened: Sockets, requests: Requests, connection_count: int) -> Load:
-    """The load of one thread, which has these of all the connections."""
+def new_load(workload: Workload, opened: Sockets, requests: Requests, connection_count: int, hosts: Sequence[str] = ()) -> Load:
+    """The load of one thread, which has these of all the connections.  hosts: what each leads to."""
     return Load(
         opened,
         requests,
         window=workload.window,
         batch=workload.batch if workload.protocol == "native" else 0,
         interval_ns=1e9 * connection_count / (workload.rate * len(opened)) if workload.rate else 0,
+        hosts=hosts,
     )
 
 
@@ -195,6 +205,7 @@ def measure(loads: Sequence[Load], workload: Workload, tell: Tell | None) -> tup
         first_error_operation=first["first_error_operation"],
         disorders=sum(part["disorders"] for part in parts),
         unanswered=sum(part["unanswered"] for part in parts),
+        unanswered_by=unanswered_by(parts),
         unsent=sum(part["unsent"] for part in parts),
         elapsed_s=max(part["elapsed_ns"] for part in parts) / 1e9,
         read_us=percentiles(reads, max(load.maximum_ns(False) for load in loads)),
@@ -205,32 +216,49 @@ def measure(loads: Sequence[Load], workload: Workload, tell: Tell | None) -> tup
     return result, is_interrupted
 
 
-def run_all(loads: Sequence[Load], work: Callable[[Load], Counts], phase: str, tell: Tell | None) -> tuple[list[Counts], bool]:
-    """Each load in a thread of its own; gives what they counted, and whether Ctrl-C ended them."""
+def unanswered_by(parts: Sequence[Counts]) -> list[str]:
+    """The hosts that owe answers."""
+    return sorted({host for part in parts for host in part["unanswered_by"]})
+
+
+def run_all(
+    loads: Sequence[Load], work: Callable[[Load], Counts], phase: str, tell: Tell | None, silence_s_max: float = math.inf
+) -> tuple[list[Counts], bool]:
+    """Each load in a thread of its own; gives what they counted, and whether Ctrl-C ended them.
+
+    Raises ConnectionError, and RuntimeError when nothing was answered for silence_s_max."""
     is_interrupted = False
     with ThreadPoolExecutor(len(loads)) as pool:
-        began = last = time.monotonic()
+        began = last = heard = time.monotonic()
         running: list[Future[Counts]] = [pool.submit(work, load) for load in loads]
         answered = 0
         while True:
             try:
                 _, rest = wait(running, timeout=1.0)
             except KeyboardInterrupt:
-                is_interrupted = True
-                for load in loads:
-                    load.stop()
-                wait(running)
-                rest = set()
+                is_interrupted, rest = True, set()
             if not rest:
-                try:
-                    return [future.result() for future in running], is_interrupted
-                except ConnectionError as error:
-                    raise ConnectionError(f"{error} while the bench was {phase}") from None
+                return ended(loads if is_interrupted else (), running, phase), is_interrupted
             now, before = time.monotonic(), answered
             answered = sum(load.answered for load in loads)
+            if answered != before:
+                heard = now
+            elif now - heard >= silence_s_max:
+                who = ", ".join(unanswered_by(ended(loads, running, phase))) or "the servers"
+                raise RuntimeError(f"no answer from {who} for {silence_s_max:g} s while the bench was {phase}: {WHY_SILENT}")
             if tell is not None:
                 tell(Progress(phase, now - began, (answered - before) / (now - last)))
             last = now
+
+
+def ended(to_stop: Sequence[Load], running: Sequence[Future[Counts]], phase: str) -> list[Counts]:
+    """What the loads have counted.  Raises ConnectionError."""
+    for load in to_stop:
+        load.stop()
+    try:
+        return [future.result() for future in running]
+    except ConnectionError as error:
+        raise ConnectionError(f"{error} while the bench was {phase}") from None
 
 
 # ---- the znodes
@@ -250,14 +278,14 @@ def prepare(address: Address, workload: Workload, tell: Tell | None = None) -> l
     made = []
     with sockets([address], workload, 1) as opened:
         for xid, path in enumerate(prefix_paths(workload), 1):
-            err = ask(opened[0], create_frame(xid, path, b""))
+            err = ask_host(address, opened[0], create_frame(xid, path, b""))
             if err not in (0, NODE_EXISTS):
                 raise RuntimeError(f"create {path.decode()} failed with {error_name(err)}")
             if err == 0 or path == workload.prefix.encode():
                 made.append(path)
         requests = new_requests(workload, 0)
         requests.make_keys()
-        sweep(opened, requests, workload, NODE_EXISTS, "preparing", tell)
+        sweep(opened, requests, workload, NODE_EXISTS, "preparing", tell, [str(Host(*address))])
     return made
 
 
@@ -266,9 +294,9 @@ def remove_keys(address: Address, workload: Workload, made: Sequence[bytes], tel
     with sockets([address], workload, 1) as opened:
         requests = new_requests(workload, 0)
         requests.remove_keys()
-        sweep(opened, requests, workload, NO_NODE, "cleaning up", tell)
+        sweep(opened, requests, workload, NO_NODE, "cleaning up", tell, [str(Host(*address))])
         for xid, path in enumerate(reversed(made), 1):
-            err = ask(opened[0], delete_frame(xid, path))
+            err = ask_host(address, opened[0], delete_frame(xid, path))
             if err not in (0, NO_NODE, NOT_EMPTY):
                 raise RuntimeError(f"delete {path.decode()} failed with {error_name(err)}")
 
@@ -278,17 +306,25 @@ def remove_own(loads: Sequence[Load], requests: Sequence[Requests], tell: Tell |
     for each, load in zip(requests, loads, strict=True):
         each.remove_own()
         load.interval_ns, load.tolerated = 0, NO_NODE
-    parts, is_interrupted = run_all(loads, lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), "cleaning up", tell)
+    parts, is_interrupted = run_all(loads, lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), "cleaning up", tell, SILENCE_S_MAX)
     check_swept(parts)
     if is_interrupted:
         raise KeyboardInterrupt
 
 
-def sweep(opened: Sockets, requests: Requests, workload: Workload, tolerated: int, phase: str, tell: Tell | None) -> None:
+def sweep(
+    opened: Sockets,
+    requests: Requests,
+    workload: Workload,
+    tolerated: int,
+    phase: str,
+    tell: Tell | None,
+    hosts: Sequence[str] = (),
+) -> None:
     """Asks all that the requests have, once.  Raises RuntimeError when one fails."""
     batch = PREPARE_WINDOW // 10 if workload.protocol == "native" else 0
-    load = Load(opened, requests, window=PREPARE_WINDOW, batch=batch, tolerated=tolerated)
-    parts, is_interrupted = run_all([load], lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), phase, tell)
+    load = Load(opened, requests, window=PREPARE_WINDOW, batch=batch, tolerated=tolerated, hosts=hosts)
+    parts, is_interrupted = run_all([load], lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), phase, tell, SILENCE_S_MAX)
     if is_interrupted:
         raise KeyboardInterrupt
     check_swept(parts)
@@ -304,6 +340,18 @@ def check_swept(parts: Sequence[Counts]) -> None:
                 f"{part['unanswered']:,} requests that make or remove its znodes were never answered: do the servers still take "
                 "writes? Their logs tell; if they are only slow, try fewer --keys, or fewer --value-bytes"
             )
+
+
+def ask_host(address: Address, opened: socket.socket | zmq.Socket[bytes], frame: bytes) -> int:
+    """As ask(), and names who fails.  Raises UnreachableError."""
+    try:
+        return ask(opened, frame)
+    except TimeoutError:
+        refused(address, 0, f"no answer within {CONNECT_S_MAX:g} s: {WHY_SILENT}")
+    except UnreachableError as error:
+        refused(address, 0, f"{error}: {WHY_SILENT}")
+    except ConnectionError:
+        raise ConnectionError(f"{Host(*address)} closed the connection while the bench made or removed its znodes") from None
 
 
 def ask(opened: socket.socket | zmq.Socket[bytes], frame: bytes) -> int:

@@ -124,6 +124,7 @@ class Result:
     elapsed_s: float = 0.0
     reads: list[int] = field(default_factory=list, repr=False)  # counts by place, see fastzk.bench._load.bucket_floor
     writes: list[int] = field(default_factory=list, repr=False)
+    unanswered_by: list[str] = field(default_factory=list)  # hosts
 
     @property
     def is_clean(self) -> bool:
@@ -139,7 +140,8 @@ class Result:
             told.append(f"{self.disorders:,} replies out of order")
         if self.unanswered:
             causes = "does a node hang? see fastzk status; is too much under way? try a smaller --window"
-            told.append(f"{self.unanswered:,} requests still unanswered long after the end ({causes})")
+            by = f" by {', '.join(self.unanswered_by)}" if self.unanswered_by else ""
+            told.append(f"{self.unanswered:,} requests still unanswered{by} long after the end ({causes})")
         return "; ".join(told)
 
 
