@@ -13,9 +13,11 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from bench_judge import Judge, judging
+from bench_judge import CREATE, DELETE, GET, Judge, judging
 
+from fastzk.bench import connections, load
 from fastzk.bench.command import main, parse
+from fastzk.testing.ensemble import wait_for
 
 BRIEF = ["--connections", "2", "--window", "3", "--keys", "5", "--warm-up-s", "0", "--operations", "300"]
 
@@ -168,6 +170,52 @@ def test_who_is_not_there_or_does_not_serve_has_status_2(capsys: pytest.CaptureF
         told = capsys.readouterr().err
     assert "does not speak ZeroMQ" in told
     assert told.count("\n") == 1
+
+
+REMAIN = "fastzk-bench: znodes may remain below /bench: `fastzk deleteall /bench` removes all that is there\n"
+
+
+def test_figures_are_told_though_cleaning_up_fails(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(load, "SILENCE_S_MAX", 1.0)
+    with judging(mute_from=(DELETE, 2)) as judge:
+        assert main([host_of(judge), *BRIEF, "--clean"]) == 1
+    out, err = capsys.readouterr()
+    assert "300 operations" in out
+    assert err.startswith(f"fastzk-bench: after the measurement: no answer from {host_of(judge)} for 1 s while the bench was clean")
+    assert err.endswith(REMAIN)
+
+
+def test_a_first_host_that_is_gone_hides_no_error_and_another_cleans_up(capsys: pytest.CaptureFixture[str]) -> None:
+    def end(_: int) -> None:
+        first.manners.has_session, first.manners.closes_after = False, 10
+
+    with judging(on_get=end) as first, judging() as second:
+        second.znodes = first.znodes
+        assert main([f"{host_of(first)},{host_of(second)}", "--keys", "5", "--duration-s", "2", "--clean"]) == 1
+    told = capsys.readouterr().err
+    assert told.startswith(f"fastzk-bench: {host_of(first)} closed at least ")
+    assert "while the bench was loading" in told
+    assert first.znodes == set()
+
+
+def test_a_host_that_hangs_is_not_asked_to_clean_up(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 2.0)  # for the goodbye
+    with judging(mute_from=(GET, 5)) as first, judging() as second:
+        second.znodes = first.znodes
+        assert main([f"{host_of(first)},{host_of(second)}", "--keys", "5", "--duration-s", "0.5", "--clean"]) == 1
+    out, err = capsys.readouterr()
+    assert (f"unanswered by {host_of(first)} " in out, err) == (True, "")
+    assert (first.asked[DELETE], first.znodes) == (0, set())
+
+
+def test_ctrl_c_amid_preparing_waits_for_no_answer_and_tells_what_remains() -> None:
+    with judging(mute_from=(CREATE, 5)) as judge:
+        command = [sys.executable, "-m", "fastzk.bench", host_of(judge), "--clean"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as bench:
+            wait_for(lambda: judge.asked[CREATE] == 4, 30, "it to prepare")
+            bench.send_signal(signal.SIGINT)
+            _, err = bench.communicate(timeout=8)
+    assert (bench.returncode, err) == (1, f"fastzk-bench: interrupted\n{REMAIN}")
 
 
 def test_ctrl_c_ends_early_with_what_there_is() -> None:

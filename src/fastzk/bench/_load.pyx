@@ -135,6 +135,7 @@ cdef class Load:
     cdef uint64_t under_way
     cdef uint32_t left_over  # lanes with more to be taken
     cdef bint is_stopped
+    cdef bint is_abandoned
     cdef uint64_t histograms[2][PLACES]  # reads, writes
     cdef uint64_t maxima[2]
     cdef uint64_t errors
@@ -190,6 +191,10 @@ cdef class Load:
     def stop(self):
         """Has the run in another thread, or the next, end soon; what is under way is waited for."""
         self.is_stopped = True
+
+    def abandon(self):
+        """Has this run and all later ones end soon, without waiting for what is under way."""
+        self.is_stopped = self.is_abandoned = True
 
     def run(self, uint64_t warm_up_ns, uint64_t duration_ns, uint64_t operations_max=0) -> dict:
         """Loads the connections for so long, after a warm-up that is not counted, or until so many operations (0: no
@@ -257,7 +262,7 @@ cdef class Load:
             for i in range(self.lane_count):
                 self._send_more(&self.lanes[i], now)
         while now < until_ns and not self.lost and (not operations_max or (counted < operations_max and not self.is_stopped)):
-            if not self.under_way and not (self.interval_ns and self.left):
+            if self.is_abandoned or (not self.under_way and not (self.interval_ns and self.left)):
                 break
             self._wait(now, until_ns)
             ready = epoll_wait(self.epoll, events, EVENTS, 0 if self.interval_ns or self.left_over else TURN_MS_MAX)

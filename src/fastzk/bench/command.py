@@ -5,8 +5,10 @@
     fastzk-bench 127.0.0.1:2181 --mix get=90,set=10 --rate 20000  so many per second, with the latency at that load
     fastzk-bench 127.0.0.1:2281 --protocol native --batch 10 --json -
 
-Exit status: 0 when all was answered as it should be, 1 when the figures are worth nothing, 2 for what was typed wrong or a server
-that is not there."""
+Ctrl-C ends the load early, with the figures so far; a second one does not wait for the answers.
+
+Exit status: 0 when all was answered as it should be, 1 when there are no figures, they are worth nothing, or --clean has failed,
+2 for what was typed wrong or a server that is not there."""
 
 import argparse
 import json
@@ -210,25 +212,46 @@ def write_json(told: Mapping[str, Any], path: str) -> None:
 def main(arguments: Sequence[str] | None = None) -> int:
     """The command line; gives the exit status."""
     hosts, workload, json_path = parse(sys.argv[1:] if arguments is None else arguments)
-    is_interrupted = False
+    statuses: list[int] = []
     # In a shell's background it is ignored otherwise.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+
+    def measured(result: Result, is_interrupted: bool) -> None:
+        statuses.append(tell_result(hosts, workload, json_path, result, is_interrupted))
+
     try:
-        result = run(hosts, workload, tell_progress if sys.stderr.isatty() else None)
-    except Interrupted as ended:
-        result, is_interrupted = ended.result, True
-    except KeyboardInterrupt:
-        return fail("interrupted", STATUS_WORTHLESS)
-    except (UnreachableError, ConfigError, ConfigurationError) as error:
-        return fail(str(error), STATUS_USAGE)
-    except ConnectionError as error:
-        return fail(f"{error}; {WHY_CLOSED}", STATUS_WORTHLESS)
-    except RuntimeError as error:
-        return fail(str(error), STATUS_WORTHLESS)
-    except OSError as error:
-        return fail(f"{error.filename}: {error.strerror}" if error.filename else str(error), STATUS_USAGE)
-    if json_path != "-":
-        print(("interrupted\n" if is_interrupted else "") + describe(result, workload))
+        run(hosts, workload, tell_progress if sys.stderr.isatty() else None, measured)
+    except Interrupted:
+        pass  # measured() has told it
+    except (KeyboardInterrupt, ConfigError, ConfigurationError, RuntimeError, OSError) as error:
+        why, status = explained(error)
+        if statuses:
+            why, status = f"after the measurement: {why}", STATUS_WORTHLESS
+        for line in (why, *getattr(error, "__notes__", ())):
+            fail(line, status)
+        return status
+    return statuses[0]
+
+
+def explained(error: BaseException) -> tuple[str, int]:
+    """What has ended a run, for people; and the exit status."""
+    match error:
+        case KeyboardInterrupt():
+            return "interrupted", STATUS_WORTHLESS
+        case UnreachableError() | ConfigError() | ConfigurationError():
+            return str(error), STATUS_USAGE
+        case ConnectionError():
+            return f"{error}; {WHY_CLOSED}", STATUS_WORTHLESS
+        case OSError():
+            return f"{error.filename}: {error.strerror}" if error.filename else str(error), STATUS_USAGE
+        case _:
+            return str(error), STATUS_WORTHLESS
+
+
+def tell_result(hosts: Sequence[Address], workload: Workload, json_path: str | None, result: Result, is_interrupted: bool) -> int:
+    """To people, and to the file; gives the exit status."""
+    if json_path != "-" and (result.operations or not is_interrupted):
+        print(("interrupted\n" if is_interrupted else "") + describe(result, workload), flush=True)
     if json_path is not None:
         try:
             write_json(for_programs(hosts, workload, result, is_interrupted), json_path)

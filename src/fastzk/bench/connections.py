@@ -31,6 +31,7 @@ OPEN_ACL = struct.pack(">iii5si6s", 1, 31, 5, b"world", 6, b"anyone")
 GREETING = struct.pack(">iiqiqi16s?", 45, 0, 0, SESSION_TIMEOUT_MS, 0, 16, bytes(16), False)
 FAREWELL = struct.pack(">iii", 8, CLOSE_XID, CLOSE)
 FRAME_BYTES_MAX = 64 << 20
+WHY_NOT = "(has it no majority? see fastzk status)"
 
 
 class UnreachableError(ConnectionError):
@@ -142,7 +143,7 @@ def await_session(stream: socket.socket, address: Address, number: int, tunnels:
     except OSError as error:
         why = str(error)
         if why.startswith("closed") or isinstance(error, ConnectionResetError | BrokenPipeError):
-            why = "it closed the connection: does not serve, or allows no more (--max-client-cnxns)"
+            why = f"it closed the connection: does not serve {WHY_NOT}, or allows no more (--max-client-cnxns)"
         refused(address, number, explained(address, tunnels, is_native=False) or why)
 
 
@@ -234,7 +235,7 @@ def ask_native(link: Link, ends: float) -> bytes:
         if link.socket.poll(POLL_MS):
             if message := link.socket.recv():
                 return message
-            raise ConnectionError("it does not serve")
+            raise ConnectionError(f"it does not serve {WHY_NOT}")
         _, over = link.take_news()
         if over is not None:
             raise ConnectionError(over.partition(" ")[2])

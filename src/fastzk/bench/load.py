@@ -11,12 +11,13 @@ them, telling once a second how far they are."""
 import math
 import random
 import resource
+import shlex
 import socket
 import struct
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -71,7 +72,8 @@ __all__ = [
 
 PREPARE_WINDOW = 500  # requests sent ahead while the znodes are made
 PREPARE_S_MAX = 3600.0
-SILENCE_S_MAX = SESSION_TIMEOUT_MS / 1000  # without any answer, while znodes are made or removed
+# Without any answer, while znodes are made or removed.  Below the sessions' timeout: else sound hosts would close the idle ones.
+SILENCE_S_MAX = 20.0
 WHY_SILENT = "does a node hang, or has it no majority? see fastzk status"
 NODE_EXISTS, NO_NODE, NOT_EMPTY = -110, -101, -111
 NUMBERS = 10**8  # a run's and thread's number has eight digits
@@ -99,33 +101,68 @@ class Interrupted(KeyboardInterrupt):
         self.result = result
 
 
-def run(hosts: Sequence[Address], workload: Workload, tell: Tell | None = None) -> Result:
-    """Measures the hosts under the workload.
+def run(
+    hosts: Sequence[Address], workload: Workload, tell: Tell | None = None, measured: Callable[[Result, bool], None] | None = None
+) -> Result:
+    """Measures the hosts under the workload.  measured: is given the result before cleaning up, which may fail, and whether
+    Ctrl-C has ended the load.
 
     Raises UnreachableError when a host is not there or gives no session, ConnectionError when one closes a connection later,
-    RuntimeError when a znode cannot be made or removed, Interrupted at Ctrl-C while loading."""
+    RuntimeError when a znode cannot be made or removed, Interrupted at Ctrl-C while loading.  Of several errors it is the first;
+    a note at it says when znodes may remain that were to be removed."""
     allow_descriptors()
-    made = prepare(hosts[0], workload, tell)
-    requests: list[Requests] = []
-    try:
-        with sockets(hosts, workload, workload.connections) as opened:
-            threads = min(workload.threads, len(opened))
-            number = random.randrange(NUMBERS)
-            requests += [new_requests(workload, (number + thread) % NUMBERS) for thread in range(threads)]
-            names = [str(Host(*hosts[each % len(hosts)])) for each in range(len(opened))]
-            loads = [
-                new_load(workload, opened[thread::threads], requests[thread], len(opened), names[thread::threads])
-                for thread in range(threads)
-            ]
-            result, is_interrupted = measure(loads, workload, tell)
+    with leftovers_noted(workload, unless=UnreachableError):
+        made = prepare(hosts[0], workload, tell)
+    with leftovers_noted(workload):
+        try:
+            result, is_interrupted = load_and_remove_own(hosts, workload, tell, measured)
+        except BaseException:
             if workload.is_cleaning:
-                remove_own(loads, requests, tell)
-    finally:
+                with suppress(OSError, RuntimeError):  # the first error is the cause, and its note tells of this one
+                    remove_keys_anywhere(hosts, workload, made, tell)
+            raise
         if workload.is_cleaning:
-            remove_keys(hosts[0], workload, made, tell)
+            remove_keys_anywhere(sorted(hosts, key=lambda host: str(Host(*host)) in result.unanswered_by), workload, made, tell)
     if is_interrupted:
         raise Interrupted(result)
     return result
+
+
+def load_and_remove_own(
+    hosts: Sequence[Address], workload: Workload, tell: Tell | None, measured: Callable[[Result, bool], None] | None
+) -> tuple[Result, bool]:
+    """The part of run() that has all the connections."""
+    with sockets(hosts, workload, workload.connections) as opened:
+        threads = min(workload.threads, len(opened))
+        number = random.randrange(NUMBERS)
+        requests = [new_requests(workload, (number + thread) % NUMBERS) for thread in range(threads)]
+        names = [str(Host(*hosts[each % len(hosts)])) for each in range(len(opened))]
+        loads = [
+            new_load(workload, opened[thread::threads], requests[thread], len(opened), names[thread::threads])
+            for thread in range(threads)
+        ]
+        result, is_interrupted = measure(loads, workload, tell)
+        if measured is not None:
+            measured(result, is_interrupted)
+        if workload.is_cleaning and workload.is_creating:
+            if result.unanswered:
+                raise RuntimeError(f"what it has created is not removed, since {', '.join(result.unanswered_by)} does not answer")
+            remove_own(loads, requests, tell)
+    return result, is_interrupted
+
+
+@contextmanager
+def leftovers_noted(workload: Workload, unless: type[Exception] | tuple[()] = ()) -> Iterator[None]:
+    """Adds to an error that znodes may remain, where they were to be removed."""
+    try:
+        yield
+    except unless:
+        raise
+    except BaseException as error:
+        if workload.is_cleaning:
+            removing = f"`fastzk deleteall {shlex.quote(workload.prefix)}` removes all that is there"
+            error.add_note(f"znodes may remain below {workload.prefix}: {removing}")
+        raise
 
 
 @contextmanager
@@ -226,35 +263,55 @@ def run_all(
 ) -> tuple[list[Counts], bool]:
     """Each load in a thread of its own; gives what they counted, and whether Ctrl-C ended them.
 
-    Raises ConnectionError, and RuntimeError when nothing was answered for silence_s_max."""
+    Raises ConnectionError; RuntimeError when nothing was answered for silence_s_max; KeyboardInterrupt at the second Ctrl-C, and
+    with that bound at the first."""
     is_interrupted = False
-    with ThreadPoolExecutor(len(loads)) as pool:
+    with ThreadPoolExecutor(len(loads)) as pool, abandoned_at_error(loads):
         began = last = heard = time.monotonic()
         running: list[Future[Counts]] = [pool.submit(work, load) for load in loads]
         answered = 0
         while True:
             try:
-                _, rest = wait(running, timeout=1.0)
+                if not wait(running, timeout=1.0).not_done:
+                    return counted(running, phase), is_interrupted
             except KeyboardInterrupt:
-                is_interrupted, rest = True, set()
-            if not rest:
-                return ended(loads if is_interrupted else (), running, phase), is_interrupted
+                if is_interrupted or silence_s_max < math.inf:  # again, or nothing is measured: no answer is waited for
+                    raise
+                for load in loads:
+                    load.stop()
+                is_interrupted = True
+                continue
             now, before = time.monotonic(), answered
             answered = sum(load.answered for load in loads)
             if answered != before:
                 heard = now
             elif now - heard >= silence_s_max:
-                who = ", ".join(unanswered_by(ended(loads, running, phase))) or "the servers"
+                abandon(loads)
+                who = ", ".join(unanswered_by(counted(running, phase))) or "the servers"
                 raise RuntimeError(f"no answer from {who} for {silence_s_max:g} s while the bench was {phase}: {WHY_SILENT}")
             if tell is not None:
                 tell(Progress(phase, now - began, (answered - before) / (now - last)))
             last = now
 
 
-def ended(to_stop: Sequence[Load], running: Sequence[Future[Counts]], phase: str) -> list[Counts]:
-    """What the loads have counted.  Raises ConnectionError."""
-    for load in to_stop:
-        load.stop()
+def abandon(loads: Sequence[Load]) -> None:
+    """Ends their runs at once."""
+    for load in loads:
+        load.abandon()
+
+
+@contextmanager
+def abandoned_at_error(loads: Sequence[Load]) -> Iterator[None]:
+    """Else their threads would be waited for, wherever Ctrl-C has come."""
+    try:
+        yield
+    except BaseException:
+        abandon(loads)
+        raise
+
+
+def counted(running: Sequence[Future[Counts]], phase: str) -> list[Counts]:
+    """What the loads have counted, once they have ended.  Raises ConnectionError."""
     try:
         return [future.result() for future in running]
     except ConnectionError as error:
@@ -301,15 +358,21 @@ def remove_keys(address: Address, workload: Workload, made: Sequence[bytes], tel
                 raise RuntimeError(f"delete {path.decode()} failed with {error_name(err)}")
 
 
+def remove_keys_anywhere(hosts: Sequence[Address], workload: Workload, made: Sequence[bytes], tell: Tell | None) -> None:
+    """remove_keys() by the first host that can be reached, and stays."""
+    for address in hosts[:-1]:
+        with suppress(ConnectionError):
+            return remove_keys(address, workload, made, tell)
+    return remove_keys(hosts[-1], workload, made, tell)
+
+
 def remove_own(loads: Sequence[Load], requests: Sequence[Requests], tell: Tell | None) -> None:
     """Removes what the loads have created."""
     for each, load in zip(requests, loads, strict=True):
         each.remove_own()
         load.interval_ns, load.tolerated = 0, NO_NODE
-    parts, is_interrupted = run_all(loads, lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), "cleaning up", tell, SILENCE_S_MAX)
+    parts, _ = run_all(loads, lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), "cleaning up", tell, SILENCE_S_MAX)
     check_swept(parts)
-    if is_interrupted:
-        raise KeyboardInterrupt
 
 
 def sweep(
@@ -324,9 +387,7 @@ def sweep(
     """Asks all that the requests have, once.  Raises RuntimeError when one fails."""
     batch = PREPARE_WINDOW // 10 if workload.protocol == "native" else 0
     load = Load(opened, requests, window=PREPARE_WINDOW, batch=batch, tolerated=tolerated, hosts=hosts)
-    parts, is_interrupted = run_all([load], lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), phase, tell, SILENCE_S_MAX)
-    if is_interrupted:
-        raise KeyboardInterrupt
+    parts, _ = run_all([load], lambda load: load.run(0, int(PREPARE_S_MAX * 1e9)), phase, tell, SILENCE_S_MAX)
     check_swept(parts)
 
 

@@ -95,6 +95,11 @@ class Workload:
             raise ValueError(f"the weights of a mix are 0 or more, and together 1 to 1,000,000: {dict(mix)}")
         return weights
 
+    @property
+    def is_creating(self) -> bool:
+        """Whether the load makes znodes; deletes make what they delete."""
+        return any(weight for name, weight in zip(OPERATIONS, self.weights(), strict=True) if name in ("create", "delete"))
+
     def key_table(self) -> bytes:
         """A key for each of 2^n equally likely draws; empty: all keys are as likely.
 
