@@ -131,3 +131,27 @@ def test_sessions_live_for_as_long_as_a_node_that_does_not_answer_may_serve(was_
         leader.clock.miss({2} if was_deaf or leader.now_ms >= missed_ms else set(), was_deaf and leader.now_ms == missed_ms)
     answered_ms = missed_ms + limits.LEADERLESS_MS_MIN + limits.TOUCH_GRACE_MS
     assert answered_ms + TIMEOUT_MS < leader.now_ms < answered_ms + TIMEOUT_MS + 1000
+
+
+def expires_ms(later: set[int], changed_ms: int, leads_ms: int = 0) -> int:
+    """When a silent session's time is over, if nodes 1 to 3 become these, and this node begins its time anew at leads_ms."""
+    leader = Leader()
+    leader.begin(7, 0)
+    while not leader.clock.due(leader.machine):
+        leader.now_ms += 50
+        leader.clock.advance(leader.now_ms)
+        leader.clock.keep_in_touch(later if leader.now_ms >= changed_ms else {1, 2, 3})
+        if leader.now_ms == leads_ms:
+            leader.clock.end()
+            leader.apply(make_entry(EPOCH))
+    return leader.now_ms
+
+
+@pytest.mark.parametrize("leads_ms", [0, 600])
+def test_sessions_live_for_as_long_as_a_removed_node_may_serve(leads_ms: int) -> None:
+    answered_ms = 500 + limits.LEADERLESS_MS_MIN + limits.TOUCH_GRACE_MS
+    assert answered_ms + TIMEOUT_MS < expires_ms({1, 2, 4}, 500, leads_ms) < answered_ms + TIMEOUT_MS + 1000
+
+
+def test_a_node_that_is_added_keeps_no_session_alive() -> None:
+    assert expires_ms({1, 2, 3, 4}, 500) == expires_ms({1, 2, 3}, 500) <= TIMEOUT_MS + 1000

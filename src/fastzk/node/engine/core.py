@@ -227,7 +227,9 @@ class NodeCore:
 
     def _tick(self) -> None:
         self._upkeep.raise_if_fetched()
-        is_one_silent = self._silence.look(self._led(), self._ticks)
+        led = self._led()
+        is_one_silent = self._silence.look(led, self._ticks)
+        self.session_clock.keep_in_touch({*self.peer.membership.ids, *led})
         if self.is_leader:
             self.session_clock.miss(self.peer.unanswering(limits.SILENT_TICKS), is_one_silent)
         if self.rejoining.is_new:

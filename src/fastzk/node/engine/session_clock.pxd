@@ -7,6 +7,7 @@ cdef class SessionClock:
     cdef readonly object table
     cdef dict _over
     cdef set _missed
+    cdef set _in_touch
     cdef long long _unheard_ms
     cdef long long _epoch
     cdef long long _now_ms

@@ -1,8 +1,8 @@
 """The sessions' time, which only the leader keeps: who was heard of, and whose time is over.
 
 Rule: it begins anew with each epoch this node leads, when the entry that opens it is applied (state/expiry.py says why).
-Rule: a node that stops answering may go on serving for a while, and its clients take each answer for a sign that their sessions
-live.  So all sessions count as heard of until that while is over.
+Rule: a node that stops answering, or is removed, may go on serving for a while, and its clients take each answer for a sign that
+their sessions live.  So all sessions count as heard of until that while is over.
 Rule: no more ephemerals go in a tick than one entry deletes, so that others' writes go between.
 Rule: session time is monotonic, but a stretch in which this process did not run counts as SESSION_STEP_MS_MAX at most: a leader
 that was stopped did not hear its clients."""
@@ -36,6 +36,7 @@ class SessionClock:
         # The nodes that do not answer; and for how long one may serve once that is seen.  A former leader may lead on at first.
         self._missed: set[int] = set()
         self._unheard_ms = leaderless_ms + (limits.ELECTION_TICKS - limits.SILENT_TICKS) * limits.TICK_MS
+        self._in_touch: set[int] = set()
 
     def advance(self, now_ms: int) -> None:
         """The clock shows now_ms."""
@@ -84,6 +85,13 @@ class SessionClock:
         if is_one_silent or not node_ids <= self._missed:
             self.table.lose(self.session_ms + self._unheard_ms)
         self._missed = node_ids
+
+    def keep_in_touch(self, node_ids: set[int]) -> None:
+        """These are the members, and the removed nodes that this one still leads.  Who is no longer among them may not know it,
+        and nobody misses its answers.  A follower minds that, too: it may lead before that node has stopped serving."""
+        if not self._in_touch <= node_ids:
+            self.table.lose(self.session_ms + self._unheard_ms)
+        self._in_touch = node_ids
 
     def due(self, machine: Machine) -> list[tuple[int, int]]:
         """(session_id, attach_zxid) of those to end now, because their time is over or their end has begun."""
