@@ -4,6 +4,7 @@ Method: its main() against a judging server (bench_judge.py); Ctrl-C against a p
 
 import importlib
 import json
+import os
 import signal
 import socket
 import subprocess
@@ -206,6 +207,49 @@ def test_a_host_that_hangs_is_not_asked_to_clean_up(capsys: pytest.CaptureFixtur
     out, err = capsys.readouterr()
     assert (f"unanswered by {host_of(first)} " in out, err) == (True, "")
     assert (first.asked[DELETE], first.znodes) == (0, set())
+
+
+def test_a_clean_up_that_fails_after_an_error_is_told_behind_it(capsys: pytest.CaptureFixture[str]) -> None:
+    def end(_: int) -> None:
+        judge.manners.has_session, judge.manners.closes_after = False, 10
+
+    with judging(on_get=end) as judge:
+        assert main([host_of(judge), *BRIEF, "--clean"]) == 1
+    cause, also, remain = capsys.readouterr().err.splitlines(keepends=True)
+    assert "while the bench was loading" in cause
+    assert also.startswith(f"fastzk-bench: cleaning up has failed, too: {host_of(judge)}: ")
+    assert remain == REMAIN
+
+
+def test_an_output_that_nobody_reads_hinders_no_clean_up_and_blames_no_node() -> None:
+    with judging() as judge:
+        command = [sys.executable, "-m", "fastzk.bench", host_of(judge), *BRIEF, "--op", "create", "--clean"]
+        reading, writing = os.pipe()
+        os.close(reading)
+        with open(writing, "wb") as unread:
+            ended = subprocess.run(command, stdout=unread, stderr=subprocess.PIPE, text=True, timeout=30, check=False)
+    assert judge.znodes == set()
+    assert ended.returncode != 0
+    assert ended.stderr.startswith("fastzk-bench: the figures cannot be written: Broken pipe\n")
+
+
+@pytest.mark.parametrize("option", ["--tls-ca", "--tls-key-password-file"])
+def test_nothing_is_said_to_remain_where_nothing_was_begun(option: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    missing = str(tmp_path / "missing")
+    assert main(["127.0.0.1:1", "--clean", "--tls-ca", missing, "--tls-cert", missing, "--tls-key", missing, option, missing]) == 2
+    (told,) = capsys.readouterr().err.splitlines()
+    assert missing in told
+
+
+def test_a_host_that_hangs_under_creates_is_why_they_remain(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 2.0)
+    with judging(mute_from=(CREATE, 20)) as judge:
+        assert main([host_of(judge), "--keys", "5", "--duration-s", "0.5", "--op", "create", "--clean"]) == 1
+    out, err = capsys.readouterr()
+    assert "worthless" in out
+    assert f"is not removed, since {host_of(judge)} does not answer\n{REMAIN}" in err
 
 
 def test_ctrl_c_amid_preparing_waits_for_no_answer_and_tells_what_remains() -> None:

@@ -251,7 +251,10 @@ def explained(error: BaseException) -> tuple[str, int]:
 def tell_result(hosts: Sequence[Address], workload: Workload, json_path: str | None, result: Result, is_interrupted: bool) -> int:
     """To people, and to the file; gives the exit status."""
     if json_path != "-" and (result.operations or not is_interrupted):
-        print(("interrupted\n" if is_interrupted else "") + describe(result, workload), flush=True)
+        try:
+            print(("interrupted\n" if is_interrupted else "") + describe(result, workload), flush=True)
+        except OSError as error:
+            return fail(f"the figures cannot be written: {error.strerror or error}", STATUS_USAGE)
     if json_path is not None:
         try:
             write_json(for_programs(hosts, workload, result, is_interrupted), json_path)

@@ -116,10 +116,12 @@ def run(
     with leftovers_noted(workload):
         try:
             result, is_interrupted = load_and_remove_own(hosts, workload, tell, measured)
-        except BaseException:
+        except BaseException as cause:
             if workload.is_cleaning:
-                with suppress(OSError, RuntimeError):  # the first error is the cause, and its note tells of this one
+                try:
                     remove_keys_anywhere(hosts, workload, made, tell)
+                except (OSError, RuntimeError) as error:
+                    cause.add_note(f"cleaning up has failed, too: {error}")
             raise
         if workload.is_cleaning:
             remove_keys_anywhere(sorted(hosts, key=lambda host: str(Host(*host)) in result.unanswered_by), workload, made, tell)
@@ -158,7 +160,7 @@ def leftovers_noted(workload: Workload, unless: type[Exception] | tuple[()] = ()
         yield
     except unless:
         raise
-    except BaseException as error:
+    except (ConnectionError, RuntimeError, KeyboardInterrupt) as error:  # of a run; not those of files, which come before it
         if workload.is_cleaning:
             removing = f"`fastzk deleteall {shlex.quote(workload.prefix)}` removes all that is there"
             error.add_note(f"znodes may remain below {workload.prefix}: {removing}")
