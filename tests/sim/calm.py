@@ -4,6 +4,8 @@
 
 All of it is production code below the sockets, as in every simulated world (support/world)."""
 
+import struct
+from collections import deque
 from collections.abc import Callable
 from dataclasses import fields
 
@@ -82,6 +84,28 @@ class Calm(Simulation):
                 )
                 host.on_worker_message(worker, WRITES, 1, host.core.worker_updates.round, entry)
             self.run_for(1 / rate)
+
+
+class Line:
+    """A client's connection, which keeps what it is sent."""
+
+    def __init__(self) -> None:
+        self.slot = -1
+        self.on_way: deque[bytes] = deque()
+        self.received = b""
+        self.is_over = False
+
+    def to_client(self, data: bytes) -> None:
+        self.received += data
+
+    def cut_by_server(self) -> None:
+        self.is_over = True
+
+    @property
+    def session(self) -> tuple[int, bytes]:
+        """Id and password, as the ConnectResponse has them."""
+        (session_id,) = struct.unpack_from(">Q", self.received, 12)
+        return session_id, self.received[24:40]
 
 
 def is_serving(host: Host) -> bool:

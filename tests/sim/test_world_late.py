@@ -4,11 +4,10 @@ Method: a simulated ensemble of three without faults.  A few clients connect to 
 is kept, and said once more when the test wants it, as by a node that stood still.  Wall clocks are set by hand."""
 
 import struct
-from collections import deque
 from typing import NamedTuple
 
 import pytest
-from calm import Calm, calm
+from calm import Calm, Line, calm
 
 from fastzk._core.apply.blocks import make_entry
 from fastzk._core.apply.machine import RULES
@@ -23,28 +22,6 @@ CREATE_SESSION, ATTACH_SESSION, CREATE_TTL, GET_CHILDREN = -10, -12, 21, 8
 TIMEOUT_MS = 4000
 SECOND, DAY = 1_000_000, 86_400_000_000
 YEARS = 50 * 365 * DAY
-
-
-class Line:
-    """A client's connection, which keeps what it is sent."""
-
-    def __init__(self) -> None:
-        self.slot = -1
-        self.on_way: deque[bytes] = deque()
-        self.received = b""
-        self.is_over = False
-
-    def to_client(self, data: bytes) -> None:
-        self.received += data
-
-    def cut_by_server(self) -> None:
-        self.is_over = True
-
-    @property
-    def session(self) -> tuple[int, bytes]:
-        """Id and password, as the ConnectResponse has them."""
-        (session_id,) = struct.unpack_from(">Q", self.received, 12)
-        return session_id, self.received[24:40]
 
 
 class Said(NamedTuple):

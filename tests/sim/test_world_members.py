@@ -5,10 +5,11 @@ Method: worlds in which the operator is busy, with lost disks or one thing that 
 from itertools import product
 
 import pytest
-from calm import Calm, is_serving
+from calm import Calm, Line, is_serving
 
 from fastzk.raft.membership import Membership
 from fastzk.raft.settings import Limits
+from support.serving import connect_request
 from support.world import frames
 from support.world.draw import Draw, changed
 from support.world.quorums import Quorums
@@ -95,6 +96,48 @@ def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_re
     assert is_serving(mute)
     world.heap.run_until(7_700_000)
     assert not is_serving(mute), "a member that is not heard ends after 2.5 s; this one did after 5"
+
+
+@pytest.mark.parametrize("has_died", [False, True])
+@pytest.mark.parametrize("led_us", [300_000, 2_500_000, 4_500_000])
+def test_a_session_outlives_the_answers_of_a_slow_removed_node_though_another_leads(led_us: int, has_died: bool) -> None:
+    """That node is far behind, so it is led on for a while.  The next leader does not lead it, and would never miss it."""
+    little = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)
+    calm = Draw(voters=4, clients=6, reconfig=1e-9, peer_limits=little)
+    world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
+    for host in world.hosts.values():
+        host.start()
+    world.heap.run_until(5_000_000)
+    leader, admin = world.leader(), world.clients[-1]
+    slow = next(host for host in world.hosts.values() if host not in (leader, admin.host))
+    line, worker = Line(), next(iter(slow.workers.values()))
+    assert worker.open(line)
+
+    def say(frame: bytes) -> None:
+        line.on_way.append(frame)
+        worker.take(line)
+        world.heap.run_until(world.heap.now_us + 100_000)
+
+    def ping_until(end_us: int) -> None:
+        while world.heap.now_us < end_us and not line.is_over:
+            say(frames.PING_FRAME)
+
+    say(connect_request(0, bytes(16), timeout_ms=4000))
+    slow.slow_us = 350_000
+    ping_until(9_000_000)
+    admin.ask(frames.RECONFIG, b"", frames.reconfig(None, b"%d" % slow.node_id, -1))
+    ping_until(9_000_000 + led_us)
+    assert slow.node_id in leader.core.peer.matched().keys() - leader.core.peer.membership.ids
+    if has_died:
+        leader.crash("for a moment")
+    else:
+        assert leader.core.hand_over()
+    ping_until(20_000_000)
+    assert line.is_over
+    closed_us = world.heap.now_us
+    for passed_us, is_alive in ((4_000_000, True), (6_000_000, False)):
+        world.heap.run_until(closed_us + passed_us)
+        assert (line.session[0] in [each[0] for each in world.leader().core.machine.sessions()]) == is_alive
 
 
 def test_a_block_must_be_held_by_a_quorum_that_may_have_committed_it() -> None:

@@ -29,7 +29,7 @@ class Leader:
         self.machine = Machine(arena, 1)
         self.machine.session_piece = PIECE
         self.now_ms = 0
-        self.clock = SessionClock(TICK_TIME_MS, 0)
+        self.clock = SessionClock(TICK_TIME_MS, 0, leave_ticks=2000 // limits.TICK_MS)
         self.apply(make_entry(EPOCH), make_entry(RULES, struct.pack("<I", 3)))
 
     def apply(self, *made: bytes) -> int:
@@ -147,11 +147,16 @@ def expires_ms(later: set[int], changed_ms: int, leads_ms: int = 0) -> int:
     return leader.now_ms
 
 
-@pytest.mark.parametrize("leads_ms", [0, 600])
-def test_sessions_live_for_as_long_as_a_removed_node_may_serve(leads_ms: int) -> None:
-    answered_ms = 500 + limits.LEADERLESS_MS_MIN + limits.TOUCH_GRACE_MS
+@pytest.mark.parametrize(("leads_ms", "led_ms"), [(0, 500), (600, 600), (1500, 1500), (3000, 2500)])
+def test_sessions_live_for_as_long_as_a_removed_node_may_serve(leads_ms: int, led_ms: int) -> None:
+    """Who begins to lead takes it as led until then, for two seconds at most."""
+    answered_ms = led_ms + limits.LEADERLESS_MS_MIN + limits.TOUCH_GRACE_MS
     assert answered_ms + TIMEOUT_MS < expires_ms({1, 2, 4}, 500, leads_ms) < answered_ms + TIMEOUT_MS + 1000
 
 
 def test_a_node_that_is_added_keeps_no_session_alive() -> None:
     assert expires_ms({1, 2, 3, 4}, 500) == expires_ms({1, 2, 3}, 500) <= TIMEOUT_MS + 1000
+
+
+def test_a_removal_long_ago_keeps_no_session_alive() -> None:
+    assert expires_ms({1, 2}, 500, 6000) <= 6000 + TIMEOUT_MS + 1000

@@ -93,7 +93,7 @@ class NodeCore:
         self._commit_notices = CommitNotices(world.nodes)
         # Which of the consensus's cuts of the log the log thread knows of; goes back with each report.
         self._generation = 0
-        self.session_clock = SessionClock(config.tick_time_ms, now_ms, config.leaderless_ms_max)
+        self.session_clock = SessionClock(config.tick_time_ms, now_ms, config.leaderless_ms_max, world.peer_limits.leave_ticks)
         self._touches = Touches(self.peer, world.nodes, self.session_clock, config.leaderless_ms_max)
         self._ticks, self._ticks_due = 0, 1  # so many does the next one count for
         self._silence = Silence()

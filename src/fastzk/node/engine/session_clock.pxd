@@ -9,6 +9,8 @@ cdef class SessionClock:
     cdef set _missed
     cdef set _in_touch
     cdef long long _unheard_ms
+    cdef long long _leave_ms
+    cdef long long _led_ms
     cdef long long _epoch
     cdef long long _now_ms
     cdef readonly long long session_ms

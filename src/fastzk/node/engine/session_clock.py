@@ -24,8 +24,9 @@ logger = logging.getLogger("fastzk.engine")
 class SessionClock:
     """The expiry table of an engine, and the clock that it goes by."""
 
-    def __init__(self, tick_time_ms: int, now_ms: int, leaderless_ms: int = limits.LEADERLESS_MS_MIN) -> None:
-        """leaderless_ms: for how long a node serves without a leader, and TOUCH_GRACE_MS more."""
+    def __init__(self, tick_time_ms: int, now_ms: int, leaderless_ms: int = limits.LEADERLESS_MS_MIN, leave_ticks: int = 0) -> None:
+        """leaderless_ms: for how long a node serves without a leader, and TOUCH_GRACE_MS more.  leave_ticks: for how long a leader
+        leads a removed one at most."""
         self.table = ExpiryTable(tick_time_ms // 4, limits.TOUCH_GRACE_MS)
         # Those whose end, or the next step of it, is to be proposed, with their attachments; in the order in which that was due.
         self._over: dict[int, int] = {}
@@ -37,6 +38,9 @@ class SessionClock:
         self._missed: set[int] = set()
         self._unheard_ms = leaderless_ms + (limits.ELECTION_TICKS - limits.SILENT_TICKS) * limits.TICK_MS
         self._in_touch: set[int] = set()
+        # Until when another leader may lead a removed node, which the next one does not.
+        self._leave_ms = leave_ticks * limits.TICK_MS
+        self._led_ms = -self._unheard_ms
 
     def advance(self, now_ms: int) -> None:
         """The clock shows now_ms."""
@@ -66,6 +70,7 @@ class SessionClock:
             self._over.clear()
             self._missed.clear()
             self.table.begin(machine.sessions(), self.session_ms)
+            self.table.lose(min(self.session_ms, self._led_ms) + self._unheard_ms)
             self._epoch = epoch
 
     def touch(self, session_ids: bytes) -> None:
@@ -91,6 +96,7 @@ class SessionClock:
         and nobody misses its answers.  A follower minds that, too: it may lead before that node has stopped serving."""
         if not self._in_touch <= node_ids:
             self.table.lose(self.session_ms + self._unheard_ms)
+            self._led_ms = self.session_ms + self._leave_ms
         self._in_touch = node_ids
 
     def due(self, machine: Machine) -> list[tuple[int, int]]:
