@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from bench_judge import CREATE, DELETE, GET, Judge, judging
 
-from fastzk.bench import connections, load
+from fastzk.bench import connections, znodes
 from fastzk.bench.command import main, parse
 from fastzk.testing.ensemble import wait_for
 
@@ -177,7 +177,7 @@ REMAIN = "fastzk-bench: znodes may remain below /bench: `fastzk deleteall /bench
 
 
 def test_figures_are_told_though_cleaning_up_fails(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(load, "SILENCE_S_MAX", 1.0)
+    monkeypatch.setattr(znodes, "SILENCE_S_MAX", 1.0)
     with judging(mute_from=(DELETE, 2)) as judge:
         assert main([host_of(judge), *BRIEF, "--clean"]) == 1
     out, err = capsys.readouterr()

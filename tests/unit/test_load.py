@@ -13,7 +13,7 @@ from bench_judge import CLOSE, CREATE, DELETE, GET, MULTI, SET, judging, judging
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fastzk.bench import connections, load
+from fastzk.bench import connections, znodes
 from fastzk.bench._load import bucket, bucket_floor
 from fastzk.bench.load import OPERATIONS, Interrupted, Progress, Result, UnreachableError, Workload, percentiles, run
 
@@ -133,7 +133,7 @@ def test_of_several_servers_the_one_that_hangs_is_named(monkeypatch: pytest.Monk
 
 
 def test_a_server_that_hangs_amid_preparing_is_not_waited_for_an_hour(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(load, "SILENCE_S_MAX", 1.0)
+    monkeypatch.setattr(znodes, "SILENCE_S_MAX", 1.0)
     with judging(mute_from=(CREATE, 5)) as judge, pytest.raises(RuntimeError) as raised:
         run([judge.address], BRIEF)
     assert str(raised.value).startswith(f"no answer from 127.0.0.1:{judge.address[1]} for 1 s while the bench was preparing")

@@ -8,16 +8,21 @@ import struct
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import NoReturn
 
 import zmq
 
 from fastzk.addresses import Address as Host
+from fastzk.bench.workload import Workload
 from fastzk.client.server_connection import Link
+from fastzk.text_files import password_of
 from fastzk.transport.spoken import advice
+lazy from fastzk.client.tls import Tls
 lazy from fastzk.client.tunnels import Tunnels
 
 Address = tuple[str, int]
+Sockets = Sequence[socket.socket] | Sequence["zmq.Socket[bytes]"]
 
 CONNECT_S_MAX = 10.0
 SESSION_TIMEOUT_MS = 30_000
@@ -275,3 +280,31 @@ def native_links(hosts: Sequence[Address], count: int, io_threads: int, tunnels:
         for link in links:
             link.close()
         context.term()
+
+
+@contextmanager
+def sockets(hosts: Sequence[Address], workload: Workload, count: int) -> Iterator[Sockets]:
+    """So many sockets with a session each, of the workload's protocol."""
+    with tunnels_for(workload) as tunnels:
+        if workload.protocol == "native":
+            with native_links(hosts, count, workload.threads, tunnels) as links:
+                yield [link.socket for link in links]
+        else:
+            with connections(hosts, count, tunnels) as streams:
+                yield streams
+
+
+@contextmanager
+def tunnels_for(workload: Workload) -> Iterator[Tunnels | None]:
+    """What carries connections inside TLS; None in the clear.  Raises ConfigError, ConfigurationError, OSError."""
+    if not workload.is_tls:
+        yield None
+        return
+    path = workload.tls_key_password_file
+    password = password_of(Path(path).read_bytes(), path) if path else None
+    ca, cert, key, crl = (each or None for each in (workload.tls_ca, workload.tls_cert, workload.tls_key, workload.tls_crl))
+    tunnels = Tunnels(Tls(ca, cert, key, password, crl=crl))
+    try:
+        yield tunnels
+    finally:
+        tunnels.close()
