@@ -59,7 +59,7 @@ def test_a_server_that_says_nothing_may_be_slow_or_a_stranger() -> None:
         link = Link(context, Address(*mute.getsockname()), 1, 0.5)
         try:
             assert link.monitor.poll(int(WAIT_S * 1000))
-            causes = "is too slow, takes no more connections (--max-client-cnxns), or does not speak ZeroMQ"
+            causes = "hangs or lags, takes no more connections (--max-client-cnxns), or does not speak ZeroMQ"
             assert link.take_news() == (False, f"{link.address} {causes}")
         finally:
             link.close()

@@ -176,6 +176,12 @@ def test_every_message_of_the_native_protocol_has_one_batch(batch: int) -> None:
     assert +judge.messages == (Counter({1: 401}) if batch == 1 else Counter({4: 100, 1: 1}))
 
 
+def test_a_native_port_that_says_nothing_may_be_that_of_a_node_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connections, "CONNECT_S_MAX", 0.5)
+    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(UnreachableError, match=": hangs or lags, takes no more"):
+        run([silent.getsockname()], NATIVE)
+
+
 def test_a_native_server_that_says_goodbye_ends_the_run() -> None:
     with judging_natively(closes_after=50) as judge, pytest.raises(ConnectionError, match="while the bench was loading"):
         run([judge.address], NATIVE)

@@ -217,7 +217,7 @@ def begin_native(
 
 def await_link(link: Link, address: Address, number: int) -> None:
     """Waits until the link stands, and asks for a session.  Raises UnreachableError."""
-    ends, is_open, over = time.monotonic() + CONNECT_S_MAX, False, None
+    ends, is_open, over = time.monotonic() + CONNECT_S_MAX + 1, False, None  # libzmq gives up before, and knows more
     while not is_open and over is None and time.monotonic() < ends:
         link.monitor.poll(POLL_MS)
         is_open, over = link.take_news()

@@ -20,7 +20,7 @@ _OVER: dict[int, str] = {
     zmq.EVENT_CLOSED: "could not connect",
     zmq.EVENT_CONNECT_RETRIED: "could not connect",
     zmq.EVENT_DISCONNECTED: "was disconnected",
-    zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL: "is too slow, takes no more connections (--max-client-cnxns), or does not speak ZeroMQ",
+    zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL: "hangs or lags, takes no more connections (--max-client-cnxns), or does not speak ZeroMQ",
     zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL: "does not speak ZeroMQ",
     zmq.EVENT_HANDSHAKE_FAILED_AUTH: "refuses this client's certificate: it was revoked",
 }
