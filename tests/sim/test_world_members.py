@@ -17,6 +17,7 @@ from support.world.world import Simulation
 
 EVENTS = 5_000
 BUSY = {"reconfig": 0.4, "voters": 3, "observers": 2}
+LITTLE = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)  # is on its way, as behind many writes
 COUNTED_AS = {
     "mute": "mute",
     "deaf": "deaf",
@@ -55,13 +56,19 @@ def test_a_change_that_is_asked_for_twice_is_not_refused_because_of_itself(seed:
     assert simulation.judge.counts["members changed"] > 0
 
 
-def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
-    """Two of three are cut off just before; they had been four."""
-    calm = Draw(voters=4, clients=1, reconfig=1e-9)  # an operator who does nothing by himself
+def started(**drawn: object) -> Simulation:
+    """A world without faults after five seconds; its last client is an operator who does nothing by himself."""
+    calm = Draw(reconfig=1e-9, **drawn)
     world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
     for host in world.hosts.values():
         host.start()
     world.heap.run_until(5_000_000)
+    return world
+
+
+def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_the_old_voters() -> None:
+    """Two of three are cut off just before; they had been four."""
+    world = started(voters=4, clients=1)
     leader = world.leader()
     removed, *two = (host for host in world.hosts.values() if host is not leader)
     world.clients[-1].ask(frames.RECONFIG, b"", frames.reconfig(None, b"%d" % removed.node_id, -1))
@@ -79,12 +86,7 @@ def test_who_have_not_heard_that_a_change_is_over_are_not_held_to_elect_without_
 
 def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_removed() -> None:
     """It never gets as far as its removal, so its leader goes on speaking to it; and nobody hears that its clients live."""
-    little = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)  # is on its way, as behind many writes
-    calm = Draw(clients=1, reconfig=1e-9, peer_limits=little)  # one who writes, and an operator who does nothing by himself
-    world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
-    for host in world.hosts.values():
-        host.start()
-    world.heap.run_until(5_000_000)
+    world = started(clients=1, peer_limits=LITTLE)
     leader, admin = world.leader(), world.clients[-1]
     mute = next(host for host in world.hosts.values() if host not in (leader, admin.host))
     for other in world.hosts:
@@ -102,12 +104,7 @@ def test_a_node_that_is_not_heard_sends_its_clients_away_in_time_though_it_is_re
 @pytest.mark.parametrize("led_us", [300_000, 2_500_000, 4_500_000])
 def test_a_session_outlives_the_answers_of_a_slow_removed_node_though_another_leads(led_us: int, has_died: bool) -> None:
     """That node is far behind, so it is led on for a while.  The next leader does not lead it, and would never miss it."""
-    little = Limits(append_bytes_max=300, probe_bytes_max=300, inflight_bytes_max=500)
-    calm = Draw(voters=4, clients=6, reconfig=1e-9, peer_limits=little)
-    world = Simulation(1, change=changed(1, "", {name: getattr(calm, name) for name in Draw.__slots__}))
-    for host in world.hosts.values():
-        host.start()
-    world.heap.run_until(5_000_000)
+    world = started(voters=4, clients=6, peer_limits=LITTLE)
     leader, admin = world.leader(), world.clients[-1]
     slow = next(host for host in world.hosts.values() if host not in (leader, admin.host))
     line, worker = Line(), next(iter(slow.workers.values()))
