@@ -217,6 +217,7 @@ BACKOFF_MAX_S = 2.0  # ... up to this: a restarted ensemble is found again soon,
 CONNECT_S_MIN = 0.5  # for one host, however short the session's timeout: a far handshake takes so long
 FIRST_LINK_S_MIN = 1.0  # for one host, however soon the program gives up: the same inside TLS
 CLOSE_ELSEWHERE_S = 2.0  # after a lost connection stop() looks so long for another: a leader that hangs is replaced by then
+CLOSE_PAUSE_S_MAX = 0.2  # meanwhile, after all have turned it away: it is soon back when they have a new leader
 MOVES_FAILED_MAX = 3  # in a row: a client that cannot reach where it is sent does not ask to be sent any more
 CALL_THREADS_MAX = 8  # of an AsyncClient, for calls and recipes of several steps; each step ends without another's help
 FAREWELL_MS = 200  # a connection's last message may need so long to leave

@@ -7,6 +7,9 @@ generous, since the machine may be loaded: on an idle one it is about 0.1 s (`-s
 
 import contextlib
 import itertools
+import os
+import re
+import signal
 import threading
 import time
 from collections import deque
@@ -151,6 +154,25 @@ def test_who_stops_as_its_node_dies_ends_its_session_at_another(tmp_path: Path, 
         assert last.get() == "/last"
         with Client(ensemble.native_hosts, linearizable=True) as client:
             assert sorted(client.get_children("/")) == ["last", "zookeeper"]
+
+
+def test_who_stops_as_its_leader_dies_waits_for_a_node_that_is_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As all followers are until the next leader has committed, if the last one died behind its answer."""
+    monkeypatch.setattr(limits, "CLOSE_ELSEWHERE_S", 30.0)
+    with Ensemble(3, tmp_path) as ensemble, ThreadPoolExecutor() as pool:
+        leader, behind = ensemble.leader(), ensemble.followers()[0]
+        with Client([leader.native_host, behind.native_host], timeout=40.0, randomize_hosts=False, follow_members=False) as client:
+            os.kill(engine := behind.engine_pid(), signal.SIGSTOP)
+            try:
+                client.create("/mine", ephemeral=True)
+                leader.kill9()
+                stopping = pool.submit(client.stop)
+                wait_for(lambda: re.search("was sent away|closes its clients", behind.log_tail()), 15.0, "a refusal")
+            finally:
+                os.kill(engine, signal.SIGCONT)
+            stopping.result()
+        with Client(ensemble.native_hosts, linearizable=True) as client:
+            assert client.get_children("/") == ["zookeeper"]
 
 
 def test_a_rolling_restart_stops_nobody_and_ends_no_session(tmp_path: Path) -> None:

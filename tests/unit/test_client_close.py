@@ -5,7 +5,7 @@ import pytest
 
 from fastzk import limits
 from fastzk.client.call import StateChange
-from fastzk.client.session import Phase
+from fastzk.client.session import FAREWELL, Phase
 from fastzk.data import OPEN_ACL_UNSAFE
 from fastzk.defs import KeeperState, OpCode
 from fastzk.errors import (
@@ -99,7 +99,55 @@ def test_a_close_whose_answer_was_lost_is_no_expiry_and_begins_no_session() -> N
     assert script.take() == [StateChange(KeeperState.CLOSED, "stopped")]
 
 
-def test_close_tries_each_server_once() -> None:
+def turn_away(script: Script, until: float) -> int:
+    """The first server is gone, and the others have yet to see what the client has seen.  Gives the number of attempts."""
+    session, first = script.session, script.session.attempt
+    while session.phase is not Phase.OVER and script.now < until:
+        if session.phase is Phase.IDLE:
+            script.advance(session.deadline() - script.now)
+        elif session.address.host == "h0":
+            session.on_lost(script.now, "refused")
+        else:
+            script.greet()
+            session.on_message(FAREWELL, script.now)
+    return session.attempt - first
+
+
+@pytest.mark.parametrize("failed_before_s", [0.0, 10.0])
+@pytest.mark.parametrize("closes_after_s", [None, 0.0, 0.5])
+@pytest.mark.parametrize("election_s", [0.1, 1.7])
+def test_close_outlasts_an_election(election_s: float, closes_after_s: float | None, failed_before_s: float) -> None:
+    """A leader that dies behind its answer leaves followers that do not know of that commit, and turn the client away.
+
+    failed_before_s: so long it has waited for its first connection, and its pauses have grown."""
+    script = Script(hosts=3, version=1)
+    turn_away(script, script.now + failed_before_s)
+    script.connect()
+    call = script.submit(put())
+    if closes_after_s is None:
+        script.session.close(script.now)
+    script.session.on_lost(script.now, "cut")
+    elected_at = script.now + election_s
+    script.advance(closes_after_s or 0.0)
+    script.session.close(script.now)
+    turn_away(script, elected_at)
+    if script.session.phase is Phase.IDLE:
+        script.advance(script.session.deadline() - script.now)
+    script.connect()
+    (write, _), (close, _) = script.sent()
+    script.receive(script.reply(write.xid, records.encode_reply(OpCode.SET_DATA, STAT)), script.reply(close.xid))
+    answer, state = script.take()[-2:]
+    assert (answer.call, answer.error, state) == (call, None, StateChange(KeeperState.CLOSED, "stopped"))
+
+
+def test_close_neither_waits_long_for_servers_that_turn_it_away_nor_storms_them() -> None:
+    script = closing_elsewhere()
+    ends_at = script.now - limits.BACKOFF_FIRST_S + limits.CLOSE_ELSEWHERE_S
+    assert turn_away(script, script.now + 60.0) <= 3 * (limits.CLOSE_ELSEWHERE_S / limits.CLOSE_PAUSE_S_MAX + 4)
+    assert (script.session.phase, script.now) == (Phase.OVER, pytest.approx(ends_at))
+
+
+def test_close_tries_each_server_once_when_none_is_there() -> None:
     script = closing_elsewhere()
     for _ in range(3):
         assert script.session.phase is Phase.OPENING
@@ -108,8 +156,22 @@ def test_close_tries_each_server_once() -> None:
     assert script.session.phase is Phase.OVER
 
 
+@pytest.mark.parametrize("is_stopped_first", [True, False])
+def test_close_leaves_a_silent_host_in_time_for_the_next(is_stopped_first: bool) -> None:
+    script = Script(hosts=3, version=1).connect()
+    if is_stopped_first:
+        script.session.close(script.now)
+    script.session.on_lost(script.now, "cut")
+    script.advance(limits.BACKOFF_FIRST_S)
+    script.session.close(script.now)
+    script.advance(script.session.deadline() - script.now)
+    script.connect()
+    assert (script.session.address.host, [header.op for header, _ in script.sent()]) == ("h2", [OpCode.CLOSE_SESSION])
+
+
 def test_close_does_not_look_long_for_a_server() -> None:
     script = closing_elsewhere()
+    script.greet()
     assert script.session.deadline() == pytest.approx(script.now - limits.BACKOFF_FIRST_S + limits.CLOSE_ELSEWHERE_S)
     script.advance(limits.CLOSE_ELSEWHERE_S)
     assert script.session.phase is Phase.OVER

@@ -253,13 +253,14 @@ class Session:
             self._lose(now, f"{self.address} does not keep to the protocol: {error}")
 
     def close(self, now: float) -> None:
-        """Ends the session, after the calls that wait.  If a connection has just been lost, or is meanwhile, each server is tried
-        once, for a short time; listeners are told nothing of that."""
+        """Ends the session, after the calls that wait.  If a connection has just been lost, or is meanwhile, the servers are tried
+        for a short time, or once each if none is there; listeners are told nothing of that."""
         if self.phase is not Phase.OPEN and self._close_call is None and now >= self._close_elsewhere_by:
             self._end(_NOT_CLOSED if self.session_id else "stopped")
         elif self._close_call is None and self.phase is not Phase.OVER:
             self._queue_close()
             self._close_by = now + self.timeout_s / 2
+            self._hurry(now)
 
     def abort(self, reason: str) -> None:
         """Ends everything here and now, without a word to the server."""
@@ -294,6 +295,7 @@ class Session:
         self.attempt += 1
         self.address = self.hosts.take()
         self._open_by = now + self.link_s
+        self._hurry(now)
 
     def _connect_request(self) -> records.ConnectRequest:
         timeout_ms = int(self._wanted_timeout_s * 1000)
@@ -400,8 +402,9 @@ class Session:
             return
         if self.phase is not Phase.OPEN:
             is_round_over = self.hosts.on_failed()
-            self._become_idle(now + self._backoff.next_s() if is_round_over else now)
-            if is_round_over and self._close_call is not None:
+            self._become_idle(now, self._backoff.next_s() if is_round_over else 0.0)
+            # One that is there and turns us away may only lack what its dead leader has shown us: the next leader brings it.
+            if is_round_over and self._close_call is not None and self._greeted_at <= self._opened_at:
                 self._end(_NOT_CLOSED)
             return
         # A server that takes us and drops us at once is not to be stormed.
@@ -409,7 +412,7 @@ class Session:
             self._backoff.reset()
             self._become_idle(now)
         else:
-            self._become_idle(now + self._backoff.next_s())
+            self._become_idle(now, self._backoff.next_s())
         self._leave(now)
         self._tell(KeeperState.CONNECTING, reason)
 
@@ -451,7 +454,7 @@ class Session:
         if self._is_moving and self.phase is Phase.GREETING and now < self._move_by:
             assert self.address is not None, "there is one while a connection is made"
             self.hosts.prefer(self.address)
-            self._become_idle(now + limits.BACKOFF_FIRST_S)
+            self._become_idle(now, limits.BACKOFF_FIRST_S)
             return
         self._moves_failed += 1
         if self._is_moving:
@@ -459,10 +462,16 @@ class Session:
         self._is_sent = self._is_moving = False
         self._become_idle(now)
 
-    def _become_idle(self, retry_at: float) -> None:
-        self.phase = Phase.IDLE
-        self.address = None
-        self._retry_at = retry_at
+    def _become_idle(self, now: float, pause_s: float = 0.0) -> None:
+        self.phase, self.address, self._retry_at = Phase.IDLE, None, now + pause_s
+        self._hurry(now)
+
+    def _hurry(self, now: float) -> None:
+        """Who stops has little time: neither a pause nor one silent host of several may take all of it."""
+        if self._close_call is not None:
+            self._retry_at = min(self._retry_at, now + limits.CLOSE_PAUSE_S_MAX)
+            if self.phase is Phase.OPENING and len(self.hosts) > 1:
+                self._open_by = min(self._open_by, now + limits.CLOSE_ELSEWHERE_S / 2)
 
     # ---- an open connection
 
