@@ -130,7 +130,10 @@ def test_servers_that_answer_with_nonsense_are_passed_over(engine: TinyEngine, a
     context.term()
 
 
-def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine) -> None:
+def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine, caplog: pytest.LogCaptureFixture) -> None:
+    with Client(engine.native_host):
+        pass
+    assert not caplog.messages
     client = Client(engine.native_host, timeout=4.0)
     client.start()
     worker = engine._workers[0]
@@ -142,6 +145,7 @@ def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine) -> N
         assert time.monotonic() - began < 4.0
         with pytest.raises(ConnectionLoss):
             write.get()
+        assert "with its ephemeral znodes and locks, may live until it times out" in caplog.text
     finally:
         worker.send_signal(18)
 

@@ -7,7 +7,7 @@ from fastzk import limits
 from fastzk.client.call import StateChange
 from fastzk.client.session import FAREWELL, Phase
 from fastzk.data import OPEN_ACL_UNSAFE
-from fastzk.defs import KeeperState, OpCode
+from fastzk.defs import KeeperState, OpCode, Xid
 from fastzk.errors import (
     ConnectionClosedError,
     ConnectionLoss,
@@ -167,6 +167,35 @@ def test_close_leaves_a_silent_host_in_time_for_the_next(is_stopped_first: bool)
     script.advance(script.session.deadline() - script.now)
     script.connect()
     assert (script.session.address.host, [header.op for header, _ in script.sent()]) == ("h2", [OpCode.CLOSE_SESSION])
+
+
+@pytest.mark.parametrize("heard_after_s", [None, 0.5])
+def test_close_leaves_a_server_that_hangs_in_time_for_another(heard_after_s: float | None) -> None:
+    """Also where it was last heard just then; and not at once where that was long ago, as in a session that idles."""
+    script = Script(hosts=3, version=1).connect()
+    script.advance(2.9)
+    call = script.submit(put())
+    script.session.close(script.now)
+    script.sent()
+    if heard_after_s is not None:
+        script.advance(heard_after_s)
+        script.receive(script.reply(Xid.PING))
+    script.advance(2.99)
+    script.sent()
+    assert script.session.phase is Phase.OPEN
+    assert script.session.deadline() == pytest.approx(script.now + 0.01)
+    script.advance(0.011)
+    script.connect()
+    (write, _), (close, _) = script.sent()
+    assert (write.xid, close.op) == (call.xid, OpCode.CLOSE_SESSION)
+
+
+def test_close_stays_with_the_only_server_there_is() -> None:
+    script = Script().connect()
+    script.session.close(script.now)
+    script.sent()
+    script.advance(4.4)
+    assert script.session.phase is Phase.OPEN
 
 
 def test_close_does_not_look_long_for_a_server() -> None:

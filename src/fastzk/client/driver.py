@@ -32,7 +32,7 @@ from fastzk.client._caller_io import MONITOR, CallerIo
 from fastzk.client.call import Answer, Fired, StateChange
 from fastzk.client.following import Following
 from fastzk.client.server_connection import Link
-from fastzk.client.session import FAREWELL, Phase, Session
+from fastzk.client.session import FAREWELL, NOT_CLOSED, Phase, Session
 from fastzk.client.zmq_context import running_context
 from fastzk.defs import KeeperState
 from fastzk.errors import ConfigurationError
@@ -47,6 +47,7 @@ TLS_DESCRIPTORS = 5
 THREADS = 4  # two are libzmq's; TLS takes one more
 SLOW_S = 2.0  # a function that takes longer keeps the others waiting for too long
 
+_LEFT_BEHIND = "no server has confirmed the stop: the session, with its ephemeral znodes and locks, may live until it times out"
 _log = logging.getLogger("fastzk.client")
 
 
@@ -294,6 +295,8 @@ class Driver:
                             self.callbacks.put(function, event)
                 case StateChange(state, reason):
                     self._told.append((logging.INFO, f"{state.name}: {reason}"))
+                    if reason == NOT_CLOSED:  # stop() raises nothing, and others may be waiting for its locks
+                        self._told.append((logging.WARNING, _LEFT_BEHIND))
                     self._refusals.clear()
                     self._on_state(state)
                     if self._following is not None:

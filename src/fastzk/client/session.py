@@ -1,9 +1,5 @@
 """One client's session, sans-IO: calls and messages in; messages, answers, events and states out.
 
-    IDLE ------> OPENING ------> GREETING ------> (PROVING) ------> OPEN          OVER
-      ^  retry_at   |   on_open     |   response      |    SASL         |             ^  close(), from anywhere
-      +-------------+---------------+-----------------+-----------------+   on_lost, a deadline, or a fault of the server
-
 The driver gives time (seconds, monotonic), and does what it reads here: opens a link to `address` when `attempt`
 changes and drops the one before, sends what take_message() gives, hands in what arrives, and delivers take_outcomes().
 
@@ -18,7 +14,6 @@ Rules:
 import math
 from collections import deque
 from collections.abc import Callable, Sequence
-from enum import Enum
 from typing import Any
 
 from fastzk import limits
@@ -27,6 +22,7 @@ from fastzk.client._pipeline import Pipeline
 from fastzk.client.call import Answer, Call, Outcome, StateChange
 from fastzk.client.hosts import Address, HostRing
 from fastzk.client.own_frames import PING, address_in, sasl_frame
+from fastzk.client.phase import Phase as Phase
 from fastzk.client.retry import Backoff
 from fastzk.client.watching import SessionWatches
 from fastzk.defs import PASSWORD_SIZE, KeeperState, OpCode, Xid
@@ -49,20 +45,7 @@ _REMEMBERS, _FOLLOWS, _SENT, _ASKS = 1, 2, 4, 8
 _ADDS = 16  # does the server know OpCode.ADD?
 FAREWELL = b""  # the message that says, either way: this connection is over
 NO_PASSWORD = bytes(PASSWORD_SIZE)
-_NOT_CLOSED = "stopped, and no server has answered: the session may live until it times out"
-
-
-class Phase(Enum):
-    """How far the connection is."""
-
-    IDLE = "idle"  # none; another is tried at retry_at
-    OPENING = "opening"  # the driver is opening a link
-    GREETING = "greeting"  # ConnectRequest is on its way
-    PROVING = "proving"  # the session is there; SASL shows who we are before anything is asked
-    OPEN = "open"
-    OVER = "over"  # closed by the caller, for good
-
-
+NOT_CLOSED = "stopped, and no server has answered: the session may live until it times out"
 _HEARING = (Phase.GREETING, Phase.PROVING, Phase.OPEN)
 
 
@@ -126,7 +109,7 @@ class Session:
         self.start_s: float | None = None  # how long the program waits for its first connection
         self._greeted_at = self._opened_at = now
         self._give_up_at = now + timeout_s
-        self._close_by = now
+        self._stopped_at = self._close_by = now
         self._close_elsewhere_by = -math.inf  # until when it is worth looking for a server only to end the session
 
     # ---- what the driver reads
@@ -177,7 +160,7 @@ class Session:
             case Phase.OPEN if self._sent_to is not None:
                 due = self._leave_by if self.flow.pending else self.flow.heard_at
             case Phase.OPEN:
-                due = self.flow.heard_at + self._silence_s
+                due = self._silent_at
                 if not self._is_ping_due:
                     due = min(due, self.flow.sent_at + self._ping_s)
         if self._close_call is not None:
@@ -202,7 +185,7 @@ class Session:
     def tick(self, now: float) -> None:
         """Does what is due."""
         if self._close_call is not None and now >= self._closing_ends_at:
-            self._end(_NOT_CLOSED)
+            self._end(NOT_CLOSED)
         if self._sent_to is not None and (now >= self._leave_by or not self.flow.pending):
             self._move(self._sent_to, now)
         match self.phase:
@@ -256,10 +239,10 @@ class Session:
         """Ends the session, after the calls that wait.  If a connection has just been lost, or is meanwhile, the servers are tried
         for a short time, or once each if none is there; listeners are told nothing of that."""
         if self.phase is not Phase.OPEN and self._close_call is None and now >= self._close_elsewhere_by:
-            self._end(_NOT_CLOSED if self.session_id else "stopped")
+            self._end(NOT_CLOSED if self.session_id else "stopped")
         elif self._close_call is None and self.phase is not Phase.OVER:
             self._queue_close()
-            self._close_by = now + self.timeout_s / 2
+            self._stopped_at, self._close_by = now, now + self.timeout_s / 2
             self._hurry(now)
 
     def abort(self, reason: str) -> None:
@@ -287,8 +270,12 @@ class Session:
         return self.timeout_s / 3
 
     @property
-    def _silence_s(self) -> float:
-        return self.timeout_s * 2 / 3
+    def _silent_at(self) -> float:
+        """When a server that says nothing is left.  Who stops does not wait so long, and needs the rest of its time for another."""
+        due = self.flow.heard_at + self.timeout_s * 2 / 3
+        if self._close_call is None or len(self.hosts) == 1:
+            return due
+        return min(due, max(self.flow.heard_at, self._stopped_at) + self.timeout_s / 3)
 
     def _begin_attempt(self, now: float) -> None:
         self.phase = Phase.OPENING
@@ -405,7 +392,7 @@ class Session:
             self._become_idle(now, self._backoff.next_s() if is_round_over else 0.0)
             # One that is there and turns us away may only lack what its dead leader has shown us: the next leader brings it.
             if is_round_over and self._close_call is not None and self._greeted_at <= self._opened_at:
-                self._end(_NOT_CLOSED)
+                self._end(NOT_CLOSED)
             return
         # A server that takes us and drops us at once is not to be stormed.
         if now - self._opened_at >= limits.BACKOFF_MAX_S:
@@ -476,7 +463,7 @@ class Session:
     # ---- an open connection
 
     def _tick_open(self, now: float) -> None:
-        if now >= self.flow.heard_at + self._silence_s:
+        if now >= self._silent_at:
             self._lose(now, f"{self.address} is silent")
         elif now >= self.flow.sent_at + self._ping_s:
             self._is_ping_due = True
