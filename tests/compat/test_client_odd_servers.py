@@ -130,10 +130,7 @@ def test_servers_that_answer_with_nonsense_are_passed_over(engine: TinyEngine, a
     context.term()
 
 
-def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine, caplog: pytest.LogCaptureFixture) -> None:
-    with Client(engine.native_host):
-        pass
-    assert not caplog.messages
+def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine) -> None:
     client = Client(engine.native_host, timeout=4.0)
     client.start()
     worker = engine._workers[0]
@@ -145,9 +142,22 @@ def test_stop_does_not_wait_for_a_server_that_is_frozen(engine: TinyEngine, capl
         assert time.monotonic() - began < 4.0
         with pytest.raises(ConnectionLoss):
             write.get()
-        assert "with its ephemeral znodes and locks, may live until it times out" in caplog.text
     finally:
         worker.send_signal(18)
+
+
+def test_a_stop_that_nobody_confirms_warns_who_has_ephemerals(engine: TinyEngine, caplog: pytest.LogCaptureFixture) -> None:
+    with Client(engine.native_host) as confirmed:
+        confirmed.create("/confirmed", ephemeral=True)
+    with Client(engine.native_host) as plain, Client(engine.native_host) as single, Client(engine.native_host) as multi:
+        plain.create("/plain")
+        single.create("/single", ephemeral=True)
+        with multi.transaction() as transaction:
+            transaction.create("/multi", ephemeral=True)
+        engine._workers[0].kill()
+        for client, warnings in ((plain, 0), (single, 1), (multi, 2)):
+            client.stop()
+            assert caplog.text.count("with its ephemeral znodes and locks, may live until it times out") == warnings
 
 
 def test_a_frozen_server_is_left(engine: TinyEngine) -> None:

@@ -146,7 +146,7 @@ def test_the_machine_stands_on_top_of_both(both: Pages) -> None:
         for told in ("Up 3000", "Linux 6.1", "ext4", "812 µs", "3.11.9", "4.3.5", "17.0.15", "1.5 %", "Apache ZooKeeper 3.9.9"):
             assert told in head
         assert "Not a quiet machine" not in head
-    assert r"2 × Made \| Up 3000" in both.markdown, "a bar in a cell of Markdown"
+    assert r"2 cores of Made \| Up 3000" in both.markdown, "a bar in a cell of Markdown"
 
 
 def test_what_was_small_failed_or_is_missing_is_told(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -36,6 +36,10 @@ class Caller:
         if os.getpid() != self._pid:
             raise ForkedError(FORKED)
 
+    def _note_ephemeral(self) -> None:
+        if (driver := self._driver) is not None:
+            driver.may_have_ephemerals = True
+
     def _result[T](self, path: str | None, finish: values.Finish[T] | None = None) -> AsyncResult[T]:
         """One that is completed by steps of the client's own."""
         driver = self._driver

@@ -75,6 +75,7 @@ class Driver:
         # Moves to True once.  When forsaken nobody will call stop().
         self.is_stopping = False
         self._is_forsaken = False
+        self.may_have_ephemerals = bool(session.session_id)  # it was handed a session, or one has been asked for
         self._pid = os.getpid()
         self._tunnels = None
         if tls is not None:
@@ -295,7 +296,7 @@ class Driver:
                             self.callbacks.put(function, event)
                 case StateChange(state, reason):
                     self._told.append((logging.INFO, f"{state.name}: {reason}"))
-                    if reason == NOT_CLOSED:  # stop() raises nothing, and others may be waiting for its locks
+                    if reason == NOT_CLOSED and self.may_have_ephemerals:  # stop() raises nothing, and others may wait for them
                         self._told.append((logging.WARNING, _LEFT_BEHIND))
                     self._refusals.clear()
                     self._on_state(state)

@@ -128,6 +128,8 @@ class Writes(Operations):
         entries = client._acl_or_default(acl)
         full = client.chroot + path if sequence else client._full(path)
         request = values.create_request(full, value, entries, ephemeral, sequence, container, ttl)
+        if ephemeral:
+            client._note_ephemeral()
         self._add(request, path, lambda reply: client._short(reply if isinstance(reply, str) else reply[0]))
 
     def delete(self, path: str, version: int = ANY_VERSION) -> None:

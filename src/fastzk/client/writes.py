@@ -139,6 +139,8 @@ class Writes(Caller):
         entries = self._acl_or_default(acl)
         full = self.chroot + path if sequence else self._full(path)
         request = values.create_request(full, value, entries, ephemeral, sequence, container, ttl, include_data)
+        if ephemeral:
+            self._note_ephemeral()
 
         def attempt() -> AsyncResult[Any]:
             return self._call(request, path, values.made_below(self.chroot, include_data))
