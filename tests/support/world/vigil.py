@@ -27,8 +27,6 @@ CALM_US = 4_000_000
 STEADY_TICKS = 10
 # A node with a new directory is listened to after ten seconds (transport/peer_links.py), then needs a snapshot and the log behind.
 LEVEL_US = 20_000_000
-# For that its leader opens the snapshot, and then reads it: a slow disk takes its time for each.
-LEVEL_READS = 2
 
 
 class Vigil:
@@ -49,8 +47,6 @@ class Vigil:
         self._brought = (0, 0)
         # What each node is to apply, since when, and from whom.
         self._goals: dict[int, tuple[int, int, ToughHost | None]] = {}
-        # How slow that one's disk has been since then, at most.
-        self._slow_us: dict[int, int] = {}
         # The data directory with which each of them began to.
         self._uids: dict[int, int] = {}
 
@@ -90,13 +86,12 @@ class Vigil:
             is_hindered = is_anew or now_us < world.nemesis.disturbed_us or host.is_still() or host.slow_us or bool(world.twins)
             if leader is None or leader.core is None or whose is not leader or is_hindered or applied >= index:
                 goal = leader.core.machine.applied_index if leader is not None and leader.core is not None else 0
-                self._goals[node_id], self._slow_us[node_id] = (goal, now_us, leader), 0
+                self._goals[node_id] = (goal, now_us, leader)
             elif self._is_mutual(node_id, leader.node_id) and node_id in leader.core.peer.membership.ids:
                 what = f"node {node_id} has applied {applied}, and could have had {index} for {now_us - since_us} us"
-                slow_us = self._slow_us[node_id] = max(self._slow_us[node_id], leader.slow_us)
-                ensure(now_us - since_us <= LEVEL_US + LEVEL_READS * slow_us, "C16", what)
+                ensure(now_us - since_us <= LEVEL_US, "C16", what)
             else:
-                self._goals[node_id], self._slow_us[node_id] = (index, now_us, leader), 0
+                self._goals[node_id] = (index, now_us, leader)
 
     def new_leader(self, host: Host) -> None:
         """A node has won an election: not against one that led, and could.  One on a slower disk than others' may hand over."""
