@@ -109,7 +109,7 @@ class Session:
         self.start_s: float | None = None  # how long the program waits for its first connection
         self._greeted_at = self._opened_at = now
         self._give_up_at = now + timeout_s
-        self._stopped_at = self._close_by = now
+        self._stopped_at = now
         self._close_elsewhere_by = -math.inf  # until when it is worth looking for a server only to end the session
 
     # ---- what the driver reads
@@ -242,7 +242,7 @@ class Session:
             self._end(NOT_CLOSED if self.session_id else "stopped")
         elif self._close_call is None and self.phase is not Phase.OVER:
             self._queue_close()
-            self._stopped_at, self._close_by = now, now + self.timeout_s / 2
+            self._stopped_at = now
             self._hurry(now)
 
     def abort(self, reason: str) -> None:
@@ -542,7 +542,8 @@ class Session:
 
     @property
     def _closing_ends_at(self) -> float:
-        return self._close_by if self.phase is Phase.OPEN else min(self._close_by, self._close_elsewhere_by)
+        latest = self._stopped_at + self.timeout_s / 2
+        return latest if self.phase is Phase.OPEN else min(latest, self._close_elsewhere_by)
 
     def _refuse(self, reason: str) -> None:
         """Nothing may be done under a weaker identity than the user wants."""
