@@ -160,8 +160,11 @@ def test_what_was_fetched_and_cannot_be_read_is_fetched_anew() -> None:
 
 
 @pytest.mark.parametrize("is_offered", [False, True])
-def test_a_leader_that_cannot_read_its_newest_snapshot_offers_the_one_before(is_offered: bool) -> None:
+def test_a_leader_that_cannot_read_its_newest_snapshot_offers_the_one_before(
+    is_offered: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     two = Two()
+    monkeypatch.setattr(sharing, "AHEAD_BYTES", len(two.content(NEWER)) - 1)  # else all of it is read for the offer
     if is_offered:
         two.offer(messages=1)
     two.source.spoil(two.offered.path(NEWER))
@@ -234,6 +237,50 @@ def test_what_was_read_ahead_and_an_offer_that_is_repeated_wait_for_no_disk(piec
         two.sharing.tick(number * OFFER_MS, [FOLLOWER])
         offer = two.on_way.pop()
         assert (offer.index, offer.size) == (NEWER, len(two.content(NEWER)))
+
+
+def test_the_first_piece_and_further_offers_wait_for_no_disk_behind_an_offer() -> None:
+    two = Two()
+    two.offer(messages=0)
+    offer = two.on_way.pop()
+    two.sharing.tick(two.now_ms + OFFER_MS - 1, [FOLLOWER, OTHER])
+    two.sharing.on_message(FOLLOWER, Ask(NEWER, 0, CHUNK_BYTES))
+    assert not two.tasks.is_busy
+    assert list(two.on_way) == [offer, two.piece(NEWER, 0)]
+
+
+@pytest.mark.parametrize(("after_ms", "behind"), [(0, []), (OFFER_MS, [FOLLOWER])], ids=["level", "silent"])
+def test_what_was_read_for_an_offer_is_not_held_for_who_does_not_ask(after_ms: int, behind: list[int]) -> None:
+    two = Two()
+    two.offer(messages=0)
+    two.sharing.tick(two.now_ms + after_ms, behind)
+    two.wait_for_disks()
+    two.sharing.on_message(FOLLOWER, Ask(NEWER, 0, CHUNK_BYTES))
+    assert two.tasks.is_busy
+    two.wait_for_disks()
+
+
+def test_a_snapshot_whose_first_pieces_are_damaged_is_not_offered() -> None:
+    two = Two()
+    two.source.flip(two.offered.path(NEWER), 3 * CHUNK_BYTES)
+    two.offer(messages=0)
+    assert not two.on_way
+    assert two.offer()
+    assert two.store.list() == [OLDER]
+
+
+def test_damage_that_was_read_for_an_offer_is_not_given_to_the_next_who_asks() -> None:
+    two = Two()
+    size = len(two.content(NEWER))
+    two.sharing.on_message(OTHER, Ask(NEWER, 0, size))
+    two.wait_for_disks()
+    two.source.flip(two.offered.path(NEWER), 3 * CHUNK_BYTES)
+    two.offer(messages=0)
+    two.sharing.on_message(OTHER, Ask(NEWER, 0, size))
+    two.wait_for_disks()
+    two.sharing.on_message(FOLLOWER, Ask(NEWER, 0, size))
+    two.wait_for_disks()
+    assert len(two.on_way.pop().data) <= 3 * CHUNK_BYTES
 
 
 @pytest.mark.parametrize("back", [1, CHUNK_BYTES, 3 * CHUNK_BYTES])

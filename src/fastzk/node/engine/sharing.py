@@ -6,7 +6,8 @@ and its own disk has room (snapshots.py).  What is offered it keeps until the ne
 asked for.
 Rule: the leader answers SHARE_BYTES at most in a tick, so that its own work goes on.
 Rule: files are opened, checked, read and closed beside the turns (disk_tasks.py), for one node after the other.
-That thread syncs nothing, but a slow disk takes long all the same: so several pieces are read at a time, and wait for it no more.
+That thread syncs nothing, but a slow disk takes long all the same: so several pieces are read at a time, and wait for it no more;
+the first ones with the first offer, and held until the next is due: a node that is down asks for none.
 Rule: a snapshot that cannot be read ends nobody: the one before it is offered."""
 
 import logging
@@ -55,6 +56,17 @@ class _Fetch:
         return self.held[at : at + ask.size] if is_held else b""
 
 
+class _Head(NamedTuple):
+    """What was read of a snapshot to offer it, and when."""
+
+    offer: Offer
+    data: bytes
+    read_ms: int
+
+    def at(self, now_ms: int) -> _Head:
+        return self if now_ms - self.read_ms < OFFER_MS else self._replace(data=b"")
+
+
 class _Due(NamedTuple):
     """What a node is to get of a snapshot: the piece that it has asked for, else the offer."""
 
@@ -72,6 +84,7 @@ class Sharing:
         self._due: dict[int, _Due] = {}  # by node, in the order of their turns
         self._offered_ms: dict[int, int] = {}
         self._offered: dict[int, int] = {}  # to those who are behind: the index of what was last, or is about to be
+        self._heads: dict[int, _Head] = {}  # by the index of what is offered
         self._fetches: dict[int, _Fetch] = {}
         # Until when a snapshot is not offered: for ever, if it is damaged.
         self._withheld_ms: dict[int, float] = {}
@@ -99,6 +112,8 @@ class Sharing:
         for node_id in behind:
             if node_id not in self._due and (index := self._to_offer(node_id)):
                 self._due[node_id], self._offered_ms[node_id], self._offered[node_id] = _Due(index), now_ms, index
+        if self._heads:
+            self._heads = {index: head.at(now_ms) for index, head in self._heads.items() if index in self._offered.values()}
         self._go_on()
 
     def withheld(self) -> list[int]:
@@ -120,6 +135,8 @@ class Sharing:
         fetch = self._fetch_of(sender, ask.index)
         if fetch is None and ask.index in self._store.list():
             fetch = self._fetches[sender] = _Fetch(ask.index, self._now_ms)
+            if head := self._heads.get(ask.index):
+                fetch.offer, fetch.held = head.offer, head.data
             logger.info("node %d is too far behind for the log, and fetches the snapshot at entry %d", sender, ask.index)
         if fetch is not None and fetch.is_whole:  # he has had all, and may have found it damaged
             fetch.is_whole = False
@@ -154,6 +171,7 @@ class Sharing:
         if self._doubted:
             self._is_at_work = True
             self._reads.do(partial(self._close_all_but, self._uploads.keys() - self._doubted), self._end)
+            self._heads.clear()
             self._doubted.clear()
         elif self._due and self._shared < SHARE_BYTES:
             node_id, due = next(iter(self._due.items()))
@@ -170,12 +188,13 @@ class Sharing:
     def _answer_from_memory(self, node_id: int, due: _Due) -> bool:
         """False: it takes the disk."""
         fetch = self._fetch_of(node_id, due.snapshot)
-        if fetch is None or fetch.offer is None:
-            return False
         if due.ask is None:
-            self._send(node_id, fetch.offer)
-            return True
-        if data := fetch.piece(due.ask):
+            head = self._heads.get(due.snapshot)
+            if offer := (fetch.offer if fetch else None) or (head.offer if head else None):
+                self._send(node_id, offer)
+            return offer is not None
+        data = fetch.piece(due.ask) if fetch else b""
+        if data:
             self._send_piece(node_id, due.ask, data)
         return bool(data)
 
@@ -193,7 +212,8 @@ class Sharing:
         offer = Offer(index, upload.size, upload.identity) if upload is not None and error is None else None
         fetch = self._fetch_of(node_id, index)
         if ask is None:
-            if offer is not None:
+            if offer is not None and data and fault is None:
+                self._heads[index] = _Head(offer, data, self._now_ms)
                 self._send(node_id, offer)
                 self._offered_ms[node_id] = self._now_ms  # he has time to ask for it, however long it took to read
         elif data is not None:
@@ -237,12 +257,10 @@ class Sharing:
         if index not in self._uploads:
             self._uploads[index] = Upload(self._store, index)
         upload = self._uploads[index]
-        if ask is None:
-            self._data = b""
-            return
+        offset, size = (0, 0) if ask is None else (ask.offset, ask.size)
         try:
-            if upload.check_towards(ask.offset):
-                self._data = upload.read(ask.offset, ask.size, ahead=AHEAD_BYTES - ask.size)
+            if upload.check_towards(offset):
+                self._data = upload.read(offset, size, ahead=AHEAD_BYTES - size)
         except OSError:
             self._uploads.pop(index).close()  # its check cannot go on
             raise
