@@ -36,6 +36,7 @@ SERVING = ("leader", "follower", "standalone", "observer", READ_ONLY)
 OPEN, ENDED, FORMER = "open", "ended", "former"
 
 _NOT_SERVING = "not currently serving"
+_NATIVE = "is a native port"
 _GREETING = b"\xff"  # how ZeroMQ begins, which the native protocol goes over
 
 
@@ -177,8 +178,9 @@ def _waited(connection: Connection, addresses: Sequence[str], wait_s: float) -> 
             nodes = _look(connection, asked)
             if asked and _serve(nodes) and not (addresses or connection.place.is_zookeeper):
                 nodes += unknown_voters(_ports(connection), is_tls=connection.place.is_tls)
+            is_misnamed = bool(addresses) and any(node.fault.startswith(_NATIVE) for node in nodes)  # no wait mends that
             # Members that have just begun do not say yet that there are others.
-            if time.monotonic() >= ends or (_serve(nodes) and (asked or was_alone)):
+            if is_misnamed or time.monotonic() >= ends or (_serve(nodes) and (asked or was_alone)):
                 return nodes, are_all
             was_alone = not asked
         except _NotToldYet, ClientTimeoutError, ConnectionLoss:  # the server in use may be the one that is restarted
@@ -258,7 +260,8 @@ def _ask_one(tls: Tls | None, address: Address) -> Node:
         answer = _answer(tls, address, b"srvr")
         if not answer or answer.startswith(_GREETING):
             example = f"fastzk status {address.host}:PORT"
-            return Node(text, fault=f"is there, but only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`")
+            remedy = f"only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`"
+            return Node(text, fault=f"{_NATIVE if answer else 'is there'}, but {remedy}")
         node = _parsed(text, answer.decode(errors="replace"))
         if _NOT_SERVING in node.fault:
             return _with_reason(node, tls, address)
