@@ -72,8 +72,8 @@ SNAPSHOTS_KEPT = 3
 # from one beside which the next was skipped: under load that lasts another is due sooner.
 SNAPSHOT_RETRY_MS = 60_000
 
-# A start reads the log behind its snapshot, and before it one in so many of the entries between two: followers that were a
-# little behind get those, and not the snapshot.
+# A start reads the log behind its snapshot, and before it one in so many of the entries between two, or of the bytes if
+# that is less: followers that were a little behind get those, and not the snapshot.
 LOG_OVERLAP_PARTS = 10
 
 # A snapshot's chunk is closed when it has so much, half a millisecond of encoding; every node must take the same, since it

@@ -209,6 +209,27 @@ def write_until_level(world: Calm, behind: Host) -> None:
     pytest.fail("it is not level after a minute")
 
 
+def test_nodes_whose_snapshots_are_due_by_bytes_start_without_their_old_log_and_fill_an_empty_one() -> None:
+    def scale(draw: Draw) -> None:
+        draw.pace, draw.segment_bytes_max = SnapshotPace(log_bytes=15_000, kept=3), 1500
+
+    world = Calm(scale)
+    world.write(seconds=20, rate=30)
+    for host in world.hosts.values():
+        host.crash("with all others")
+    world.write(seconds=10, rate=1)
+    for host in world.hosts.values():
+        *_, older, newest = host.core.snapshots.store.list()
+        assert older + 1 < host.core.log.first_index < newest
+    behind, index = world.followers()[0], applied_index(world.leader_host())
+    behind.crash("and loses its disk")
+    behind.wipe()
+    world.lossy.add(behind.node_id)
+    world.write(seconds=30, rate=1)
+    assert is_serving(behind)
+    assert applied_index(behind) > index
+
+
 def test_a_snapshot_that_a_leader_began_with_and_cannot_read_any_more_is_replaced() -> None:
     """The one before it is of no use to a follower: the leader has not read the log between the two."""
 

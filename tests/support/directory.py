@@ -60,11 +60,9 @@ class Made:
     history: int = 0
     snapshots: SnapshotStore | None = None
 
-    def recover(self, *, has_others: bool = True, nonce: int = NONCE, overlap: int | None = None) -> Recovered:
+    def recover(self, *, has_others: bool = True, nonce: int = NONCE, **overlaps: int | None) -> Recovered:
         disk, store = self.disk, self.snapshots
-        return recover(
-            disk, DIRECTORY, node_id=NODE_ID, uid=UID, nonce=nonce, has_others=has_others, snapshots=store, overlap=overlap
-        )
+        return recover(disk, DIRECTORY, node_id=NODE_ID, uid=UID, nonce=nonce, has_others=has_others, snapshots=store, **overlaps)
 
     def is_whole(self, found: Recovered) -> bool:
         """Whether nothing is missing of what the node knew: a snapshot and the log behind it, the vote, the rest."""

@@ -48,6 +48,22 @@ def test_the_log_is_read_from_the_segment_with_the_first_entry_that_is_wanted() 
         assert (found.log.first_index, found.notes, segments(made)) == (first, [], before)
 
 
+def test_large_entries_before_the_snapshot_are_read_only_up_to_so_many_bytes() -> None:
+    made = directory()
+    index = made.ends[NEWER].last_index
+    *older, last = [segment for segment in segments(made) if segment <= index]
+    one, two = (made.disk.status(path(segment)).size for segment in (older[-1], older[-2]))
+    firsts = {1: older[-1], one: older[-1], one + 1: older[-2], one + two: older[-2], one + two + 1: older[-3], 1 << 30: 1}
+    for size, first in firsts.items():
+        made = directory()
+        for segment in older[: older.index(first)]:
+            made.disk.spoil(path(segment))
+        found = made.recover(has_others=False, overlap=index, overlap_bytes=size)
+        assert made.is_whole(found)
+        assert (found.log.first_index, found.notes) == (first, [])
+        assert directory().recover(overlap=0, overlap_bytes=size).log.first_index == last
+
+
 def test_what_was_left_unread_serves_when_the_snapshot_is_damaged() -> None:
     made = directory()
     started(made).close()

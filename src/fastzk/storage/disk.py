@@ -234,15 +234,14 @@ def _fetch(paths: Sequence[str], cores: Collection[int]) -> None:
     """Reads files, so that they are in the kernel's memory: from their end, towards who reads them from their beginning.
 
     POSIX_FADV_WILLNEED would bring only a first piece, and leave to the reader what is dearest in a virtual machine: the first
-    touch of each page.  What fails here fails again for who needs the file, and is told there."""
-    piece = bytearray(COPY_BYTES)
-    with contextlib.suppress(OSError):
+    touch of each page.  What is sent to /dev/null is not copied, so what is in memory already costs next to nothing.
+    What fails here fails again for who needs the file, and is told there."""
+    with contextlib.suppress(OSError), open(os.devnull, "wb", buffering=0) as nowhere:
         os.sched_setaffinity(0, cores)
         for path in reversed(paths):
             with open(path, "rb", buffering=0) as file:
                 for begin in reversed(range(0, os.fstat(file.fileno()).st_size, FETCH_BYTES)):
-                    for offset in range(begin, begin + FETCH_BYTES, COPY_BYTES):
-                        os.preadv(file.fileno(), [piece], offset)
+                    os.sendfile(nowhere.fileno(), file.fileno(), begin, FETCH_BYTES)
 
 
 class RealDisk:

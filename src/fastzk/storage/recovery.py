@@ -25,7 +25,17 @@ from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.log_directory import ANEW_NAME, LOG_NAME, log_files, set_note
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
-from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, examine_from, segment_names, sorted_out
+from fastzk.storage.segments import (
+    FREE_PREFIX,
+    End,
+    LogDamaged,
+    Scan,
+    examine,
+    examine_from,
+    segment_name,
+    segment_names,
+    sorted_out,
+)
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
@@ -74,14 +84,16 @@ def recover(
     has_others: bool,
     snapshots: SnapshotStore | None = None,
     overlap: int | None = None,
+    overlap_bytes: int | None = None,
 ) -> Recovered:
     """Finds or makes a state to begin with.  Raises RecoveryRefused, or OSError.
 
     nonce: random, for the proof of a node that loses something now; has_others: whether other nodes vote, too.
-    overlap: so many of the entries that the snapshot holds are wanted in the log, too; None: all that are there."""
+    overlap: so many of the entries that the snapshot holds are wanted in the log, too; None: all that are there.
+    overlap_bytes: but no older segment, once those before the one with the snapshot's end have so many."""
     assert nonce, "nonce 0 is none"
     recovery = _Recovery(disk, directory, node_id, uid, has_others, snapshots)
-    recovery.look(overlap)
+    recovery.look(overlap, overlap_bytes)
     if recovery.losses and not has_others:
         raise RecoveryRefused(recovery.losses[0])
     return recovery.repair(nonce)
@@ -122,12 +134,12 @@ class _Recovery:
 
     # --- looking: nothing is changed
 
-    def look(self, overlap: int | None) -> None:
+    def look(self, overlap: int | None, overlap_bytes: int | None) -> None:
         self._look_at_soundness()
         self._look_at_vote()
         self._look_at_history()
         self._look_at_snapshots()
-        self._look_at_log(overlap)
+        self._look_at_log(overlap, overlap_bytes)
         self._judge_log()
         self._judge_reach()
 
@@ -177,7 +189,7 @@ class _Recovery:
             self.snapshot = meta
             return
 
-    def _look_at_log(self, overlap: int | None) -> None:
+    def _look_at_log(self, overlap: int | None, overlap_bytes: int | None) -> None:
         if not self.disk.exists(self.log_path):
             self.losses.append(LogDamaged(self.log_path, 0, "missing, though this node has been in use"))
             return
@@ -186,12 +198,24 @@ class _Recovery:
         except LogDamaged as damage:
             self.losses.append(damage)
             names, _ = sorted_out(self.disk.list(self.log_path))
-        wanted_index = 0 if self.snapshot is None or overlap is None else self.snapshot.index - overlap
-        self.found = examine_from(self.disk, self.log_path, names, wanted_index)
+        self.found = examine_from(self.disk, self.log_path, names, self._first_wanted(names, overlap, overlap_bytes))
         if self.found.unread and not self._is_enough(self.found):
             self.found = examine(self.disk, self.log_path, names)
         if self.found.damage is not None and not self._is_covered(names):
             self._lose_log_from(self.found.damage, names)
+
+    def _first_wanted(self, names: list[str], overlap: int | None, overlap_bytes: int | None) -> int:
+        """The index of the entry from which on the log is to be read."""
+        if self.snapshot is None or overlap is None:
+            return 0
+        index, size = self.snapshot.index, 0
+        if overlap_bytes is not None:
+            begun = [first for name in names if (first := int(name[4:], 16)) <= index]
+            for first in reversed(begun[:-1]):
+                size += self.disk.status(f"{self.log_path}/{segment_name(first)}").size
+                if size >= overlap_bytes:
+                    return max(first, index - overlap)
+        return index - overlap
 
     def _is_enough(self, found: Scan) -> bool:
         """Whether this part of the log is right, and the snapshot's block is in it."""

@@ -34,6 +34,7 @@ def recovered(config: NodeConfig, world: World, store: SnapshotStore) -> Recover
         has_others=Members.decode(world.members).membership.ids != (config.node_id,),
         snapshots=store,
         overlap=world.pace.entries // limits.LOG_OVERLAP_PARTS,
+        overlap_bytes=world.pace.log_bytes // limits.LOG_OVERLAP_PARTS,
     )
 
 
