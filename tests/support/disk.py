@@ -130,6 +130,9 @@ class SimulatedFile:
         buffer[: len(data)] = data
         return len(data)
 
+    def fetch(self, offset: int, size: int) -> None:
+        self.read(offset, size)
+
     def write(self, offset: int, data: bytes) -> None:
         try:
             self._operation()

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -102,6 +103,7 @@ JUDGED(ssize_t, preadv64, (int fd, const struct iovec *into, int count, off64_t 
 JUDGED(ssize_t, pread64, (int fd, void *into, size_t size, off64_t at), (fd, into, size, at), judge("read", fd))
 JUDGED(ssize_t, preadv64v2, (int fd, const struct iovec *into, int count, off64_t at, int flags), (fd, into, count, at, flags),
        judge("read", fd))
+JUDGED(ssize_t, sendfile64, (int to, int fd, off64_t *at, size_t size), (to, fd, at, size), judge("read", fd))
 
 static ssize_t write_at(int fd, const void *data, size_t size, off64_t offset)
 {

@@ -2,6 +2,7 @@
 
 Method: the simulated disk, which loses pages at such a sync as Linux does; and real files, whose pages are looked for in memory."""
 
+import contextlib
 import errno
 import mmap
 import os
@@ -118,8 +119,19 @@ def test_a_spare_core_fetches_all_files_whole(tmp_path: Path) -> None:
     wait_for(lambda: not any(pages_missing(path) for path, size in sizes.items() if size), 20, "all of them in memory")
 
 
-def pages_missing(path: str) -> int:
-    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as region:
+def test_a_part_of_a_file_that_was_fetched_is_in_memory(tmp_path: Path) -> None:
+    needs_a_disk(tmp_path)
+    disk, path, size, offset = RealDisk(), tmp_path / "file", 3 * FETCH_BYTES + 5, 2 * FETCH_BYTES
+    path.write_bytes(os.urandom(size))
+    disk.settle(str(path))
+    with contextlib.closing(disk.open(str(path))) as file:
+        file.fetch(offset + 7, size)  # more than there is
+    assert pages_missing(str(path), offset) == 0
+    assert pages_missing(str(path)) * mmap.PAGESIZE > FETCH_BYTES
+
+
+def pages_missing(path: str, offset: int = 0) -> int:
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ, offset=offset) as region:
         return -(-len(region) // mmap.PAGESIZE) - resident(region)
 
 

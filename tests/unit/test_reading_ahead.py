@@ -11,7 +11,7 @@ from fastzk.node.engine.disk_tasks import DiskTasks
 from fastzk.node.engine.reading_ahead import ReadingAhead
 from fastzk.storage.disk_thread import DiskThread
 from fastzk.storage.log import LogDamaged, LogWriter, SegmentLog
-from fastzk.storage.segments import HEADER_SIZE, End
+from fastzk.storage.segments import End
 from support.appender import SimulatedAppender
 from support.blocks import next_range
 from support.disk import SECTOR, SimulatedDisk, SimulatedFile
@@ -84,7 +84,6 @@ class Leading:
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reading_ahead, "PIECE_BYTES", PIECE_BYTES)
-    monkeypatch.setattr(reading_ahead, "READ_BYTES", 2 * SECTOR + HEADER_SIZE)
 
 
 @pytest.mark.parametrize("has_stamps", [False, True])

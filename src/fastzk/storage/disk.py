@@ -62,6 +62,10 @@ class File(Protocol):
         """Fills the buffer from offset on; gives with how many bytes, which are fewer only at the end of the file."""
         ...
 
+    def fetch(self, offset: int, size: int) -> None:
+        """Returns when a read() of that would wait for no disk."""
+        ...
+
     def write(self, offset: int, data: bytes) -> None:
         """Writes all of data at offset, past the end if need be."""
         ...
@@ -170,6 +174,13 @@ class RealFile:
             filled += size
         return filled
 
+    def fetch(self, offset: int, size: int) -> None:
+        """What is sent to /dev/null is read, but not copied.  POSIX_FADV_WILLNEED would bring only a first piece, and not wait."""
+        end = offset + size
+        with _told(self.path, f"read at offset {offset}"), open(os.devnull, "wb", buffering=0) as nowhere:
+            while offset < end and (sent := os.sendfile(nowhere.fileno(), self._fd, offset, end - offset)):
+                offset += sent
+
     def write(self, offset: int, data: bytes) -> None:
         with _told(self.path, f"write at offset {offset}"):
             written = os.pwrite(self._fd, data, offset)
@@ -233,15 +244,13 @@ class RealFile:
 def _fetch(paths: Sequence[str], cores: Collection[int]) -> None:
     """Reads files, so that they are in the kernel's memory: from their end, towards who reads them from their beginning.
 
-    POSIX_FADV_WILLNEED would bring only a first piece, and leave to the reader what is dearest in a virtual machine: the first
-    touch of each page.  What is sent to /dev/null is not copied, so what is in memory already costs next to nothing.
     What fails here fails again for who needs the file, and is told there."""
-    with contextlib.suppress(OSError), open(os.devnull, "wb", buffering=0) as nowhere:
+    with contextlib.suppress(OSError):
         os.sched_setaffinity(0, cores)
         for path in reversed(paths):
-            with open(path, "rb", buffering=0) as file:
-                for begin in reversed(range(0, os.fstat(file.fileno()).st_size, FETCH_BYTES)):
-                    os.sendfile(nowhere.fileno(), file.fileno(), begin, FETCH_BYTES)
+            with contextlib.closing(RealFile(path, os.O_RDONLY)) as file:
+                for begin in reversed(range(0, file.size(), FETCH_BYTES)):
+                    file.fetch(begin, FETCH_BYTES)
 
 
 class RealDisk:

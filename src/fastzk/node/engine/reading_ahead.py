@@ -2,7 +2,7 @@
 
 The turn that sends a piece then finds it in the kernel's memory, and is short.
 
-Rule: it is a matter of time only.  What the thread reads is thrown away; what fails there fails again in the turn, and is told.
+Rule: it is a matter of time only.  The thread keeps nothing; what fails there fails again in the turn, and is told.
 Rule: a piece is larger by twice what was logged since the one before: a follower gains on the writers, however long turns are."""
 
 import contextlib
@@ -15,7 +15,6 @@ from fastzk.storage.log import SegmentLog
 from fastzk.storage.segments import LogDamaged, open_segment
 
 PIECE_BYTES, PIECE_BYTES_MAX = 4 << 20, 16 << 20
-READ_BYTES = 1 << 20  # at a time
 
 
 class _Piece:
@@ -65,6 +64,5 @@ class ReadingAhead:
 def _read(disk: Disk, stretches: list[tuple[str, int, int]]) -> None:
     for path, offset, size in stretches:
         with contextlib.suppress(OSError, LogDamaged), contextlib.closing(open_segment(disk, path)) as segment:
-            end = segment.place(offset + size)
-            for place in range(segment.place(offset), end, READ_BYTES):
-                segment.file.read(place, min(READ_BYTES, end - place))
+            place = segment.place(offset)
+            segment.file.fetch(place, segment.place(offset + size) - place)
