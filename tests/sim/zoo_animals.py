@@ -479,6 +479,7 @@ ANIMALS = (
         "fastzk/node/worker/watch_requests.pyx",
         "CHANGES_ASKED\n            self.say_of_changes(OPCODE_ADD_WATCH)\n",
         "CHANGES_TOLD\n            self.say_of_changes(OPCODE_ADD_WATCH)\n            return True\n",
+        "seldom_watched",
     ),
     Animal(
         62,

@@ -133,6 +133,11 @@ class SimulatedAppender:
         return True
 
     @property
+    def is_writing_over(self) -> bool:
+        """Whether the log ends in a file that had a former use."""
+        return self._file is not None and self._file.former_stamp != 0
+
+    @property
     def synced(self) -> End:
         """Where the log on the disk ends."""
         return self._end

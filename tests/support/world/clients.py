@@ -302,9 +302,9 @@ class Client:
         chance = random.random()
         if chance < self.reads:
             op = READS[random.randrange(4)]
-            is_watching = random.random() < 0.4
+            is_watching = random.random() < self.world.draw.watches
             self.ask(op, path, frames.read(path, is_watching), is_watching)
-        elif chance < self.reads + 0.02:
+        elif chance < self.reads + self.world.draw.lasting_watches:
             mode = random.randrange(2)
             self.ask(ADD_WATCH, path, frames.packed(path) + _INT.pack(mode), bool(mode))
         else:
@@ -336,7 +336,9 @@ class Client:
         elif chance < 0.84:
             self.ask(SET_ACL, path, frames.set_acl(path))
         elif chance < 0.84 + self.world.draw.big_share and self.world.draw.big_data:
-            self.ask(SET_DATA, path, frames.set_data(path, self._data() + bytes(self.world.draw.big_data), -1))
+            # The version stands behind the data: only with 0 does a block end in zeros, as a sector does that was not written.
+            version = random.choice((-1, 0, 0)) if self.world.draw.written_over else -1
+            self.ask(SET_DATA, path, frames.set_data(path, self._data() + bytes(self.world.draw.big_data), version))
         else:
             self.ask(MULTI, path, frames.multi([self._part() for _ in range(random.randrange(1, 5))]))
 

@@ -84,6 +84,7 @@ ASKED = (
     "cleaned_up",
     "long_snapshots",
     "flapping",
+    "seldom_watched",
 )
 HARDSHIPS = (*DRAWN, *ASKED)
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
@@ -118,6 +119,8 @@ class Draw:
     client_burst: int = 1
     client_delay_us: int = 300
     reads: float = 0.5
+    watches: float = 0.4  # the share of reads that leave one
+    lasting_watches: float = 0.02  # of all requests
     readers: int = 0  # more clients, who only read: a node that is late keeps them, while its writers leave
     big_data: int = 0
     entry_max: int = limits.FRAME_BYTES_MAX  # a write with more goes in parts
@@ -167,6 +170,7 @@ class Draw:
     long_snapshots: float = 0.0  # seconds that each takes, as a large tree's does
     big_share: float = 0.02  # of the writes, if there is big_data; at most 0.16
     hurried: float = 0.0
+    seldom_watched: float = 0.0
     adds: float = 0.0  # the share of clients' writes that count; none unless it is set
     piece_bytes: int = PIECE_BYTES_MAX  # of a snapshot on its way
     # The longest time that a node is down or still, or a link is cut.
@@ -321,7 +325,7 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
     if drawn.written_over:
         drawn.pace, drawn.segment_bytes_max = SnapshotPace(entries=5, kept=1), 12_000
         drawn.written_over, drawn.readers, drawn.reads, drawn.big_data, drawn.client_pause_us = 5.0, 0, 0.1, 3_000, 50_000
-        drawn.big_share = 0.14  # such data ends in zeros, as a sector does that was not written
+        drawn.big_share = 0.14
     if drawn.cleaned_up:
         drawn.cleaned_up, drawn.crash, drawn.partition = 1.0, 0.2, 0.1
     if drawn.flapping:
@@ -339,6 +343,12 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.client_pause_us, drawn.client_delay_us, drawn.client_window, drawn.reads, drawn.readers = 1_500, 50, 1, 0.1, 0
         drawn.voters, drawn.crash, drawn.leave, drawn.partition, drawn.worker_death = 3, 2.0, 2.0, 0.6, 0.6
         drawn.client_silence = 0.0
+    if drawn.seldom_watched:
+        # Each watch is soon fired and was its worker's only one: so that goes without changes, and asks for them again, all the time.
+        drawn.watches, drawn.lasting_watches, drawn.reads, drawn.readers, drawn.workers = 0.1, 0.0, 0.3, 0, random.choice((1, 2))
+        drawn.clients, drawn.client_pause_us, drawn.client_burst, drawn.client_window = 6, 20_000, 4, 8
+        drawn.turn_lags_us, drawn.worker_lags_us = random.choice(((0, 0, 50), (0, 1_000, 10_000))), (0, 20_000, 50_000)
+        drawn.outage_us, drawn.crash, drawn.worker_death, drawn.client_cut, drawn.client_break = 200_000, 0.3, 0.3, 0.5, 0.005
     if random.random() < 0.2 and not names:
         drawn.reconfig = random.uniform(0.01, 0.1)
         drawn.twin = drawn.old_copy = drawn.overtaking = 0.0

@@ -133,8 +133,9 @@ class Hardships:
         self._after(self._random.randrange(SECOND_US // 4, 6 * SECOND_US), host.crash, "some time after a failed sync")
 
     def _tear(self) -> None:
+        """Also in the file that a start has gone on in: what that has made of a torn tail shows only at the next."""
         host = self._any()
-        if host.is_up and host._appender.reused:
+        if host.is_up and (host._appender.reused or host._appender.is_writing_over):
             operation = self._random.randrange(1, 8)
             self._nemesis.say("power armed in a file written over", f"{host.node_id}: it will go at operation {operation}")
             host.disk.stop_at(operation)

@@ -21,6 +21,7 @@ CLOSING, FREE = 4, 0
 ENTROPY_BYTES = 4096
 CONNECTIONS_MAX = 64
 SECOND_US = 1_000_000
+HASTY_SWEEP_US = 20_000
 TOUCH_US = limits.TOUCH_MS * 1000
 RESEND_MS = 2000
 LAG_CHECKS_MAX = 5
@@ -65,6 +66,8 @@ class SimWorker:
         self._lag = (0, 0)
         self._is_turn_planned = False
         self._world.heap.after(SECOND_US, self._second)
+        if host.world.draw.seldom_watched:
+            self._world.heap.after(HASTY_SWEEP_US, self._sweep)
         self._world.heap.after(TOUCH_US, self._touch)
 
     @property
@@ -200,6 +203,15 @@ class SimWorker:
         touched = b"" if self.host.is_still() else self.server.take_touched()
         if touched:
             self.host.on_worker_message(self, TOUCH, len(touched) // 8, 0, touched)
+
+    def _sweep(self) -> None:
+        """More often than each second: it takes two sweeps without a watch until a worker goes without changes."""
+        if self.is_over:
+            return
+        self._world.heap.after(HASTY_SWEEP_US, self._sweep)
+        if not self.host.is_still():
+            self.server.sweep_at(self.host.now_ms())
+            self.plan_turn()
 
     def _second(self) -> None:
         if self.is_over:
