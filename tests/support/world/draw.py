@@ -344,7 +344,7 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.voters, drawn.crash, drawn.leave, drawn.partition, drawn.worker_death = 3, 2.0, 2.0, 0.6, 0.6
         drawn.client_silence = 0.0
     if drawn.seldom_watched:
-        # Each watch is soon fired and was its worker's only one: so that goes without changes, and asks for them again, all the time.
+        # Each watch is soon fired, and was its worker's only one: so that goes without changes and asks for them, all the time.
         drawn.watches, drawn.lasting_watches, drawn.reads, drawn.readers, drawn.workers = 0.1, 0.0, 0.3, 0, random.choice((1, 2))
         drawn.clients, drawn.client_pause_us, drawn.client_burst, drawn.client_window = 6, 20_000, 4, 8
         drawn.turn_lags_us, drawn.worker_lags_us = random.choice(((0, 0, 50), (0, 1_000, 10_000))), (0, 20_000, 50_000)
