@@ -141,7 +141,8 @@ def table_row(animal: Animal) -> str:
         lengths.append(SEEDS_MAX if found is None else found[0] - start + 1)
         seeds.append("none" if found is None else str(found[0]))
         verdict = verdict or (found[1] if found else "")
-    check = textwrap.shorten(verdict.split(":")[1] if ":" in verdict else verdict, 60, placeholder=" ...")
+    error, _, said = verdict.partition(": ")
+    check = textwrap.shorten(said.partition(":")[0] if said and not said.startswith("/") else error, 60, placeholder=" ...")
     median, worst = int(statistics.median(lengths)), max(lengths)
     return f"| {animal.row} | {animal.name}: {animal.what} | {check} | {seeds[0]} | {median} | {worst} |"
 
