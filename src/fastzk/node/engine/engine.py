@@ -193,7 +193,7 @@ class Engine:
         core, node_id, data_dir = self._core, self._config.node_id, str(self._config.data_dir)
         inode = core.log.disk.status(data_dir).inode
         logger.info(
-            "node %d: log of %d entries, last zxid %#x, epoch %#x",
+            "node %d: log up to entry %d, last zxid %#x, epoch %#x",
             node_id,
             core.log.last_index,
             core.log.last_zxid,
