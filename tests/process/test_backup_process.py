@@ -48,6 +48,10 @@ class Holder:
         wait_for(lambda: KazooState.LOST in self.states and self.client.connected, SERVE_S_MAX, "the client to be back")
         assert self.client.retry(self.client.exists, "/app/lock") is None
         self.client.create("/app/lock", b"taken anew", ephemeral=True)
+        self.close()
+
+    def close(self) -> None:
+        """Also where a test has failed: else it tries for ever, beside the next ones."""
         self.client.stop()
         self.client.close()
 
@@ -73,12 +77,13 @@ def load(node: Node) -> Iterator[list[str]]:
         client.close()
 
 
-def test_a_backup_under_load_is_restored_as_the_manual_says(disk: Path, tmp_path: Path) -> None:
+def test_a_backup_under_load_is_restored_as_the_manual_says(disk: Path, tmp_path: Path, request: pytest.FixtureRequest) -> None:
     with GrowingEnsemble(3, disk) as ensemble:
         hosts = Hosts(ensemble, {"/backup": str(tmp_path), "127.0.0.1:2281": ensemble.node(1).native_host})
         with kazoo_client(ensemble.zk_hosts, SESSION_S) as client:
             client.create("/app/db", b"postgres://db1", makepath=True)
         holder = Holder(ensemble.zk_hosts)
+        request.addfinalizer(holder.close)
         (_, backup), *others = [(number, command) for number, command in commands("backup.md")]
         with load(ensemble.node(2)) as acknowledged:
             wait_for(lambda: len(acknowledged) > 50, SERVE_S_MAX, "some load")
@@ -100,12 +105,13 @@ def test_a_backup_under_load_is_restored_as_the_manual_says(disk: Path, tmp_path
         assert ensemble.digest()
 
 
-def test_a_majority_that_is_gone_is_replaced_as_the_manual_says(disk: Path) -> None:
+def test_a_majority_that_is_gone_is_replaced_as_the_manual_says(disk: Path, request: pytest.FixtureRequest) -> None:
     with GrowingEnsemble(3, disk) as ensemble:
         hosts = Hosts(ensemble, {})
         with kazoo_client(ensemble.zk_hosts, SESSION_S) as client:
             client.create("/app/db", b"postgres://db1", makepath=True)
         holder = Holder(ensemble.zk_hosts)
+        request.addfinalizer(holder.close)
         ensemble.wait_all_serving()
         first, *others = ensemble.nodes
         wait_for(lambda: holder.client.exists("/app/lock"), SERVE_S_MAX, "the lock")

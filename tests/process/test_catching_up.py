@@ -139,8 +139,8 @@ def test_a_node_that_starts_alone_says_who_is_missing_and_at_its_end_how_far_its
         for each in nodes.nodes:
             each.kill9()
         node.start()
-        wait_for(lambda: node.log_path.read_text().count(": log of ") == 2, SECONDS, "its engine")
-        wait_for(lambda: "waits for a leader" in node.log_path.read_text().rpartition(": log of ")[2], SECONDS, "it to say so")
+        wait_for(lambda: node.log_path.read_text().count(": log up to ") == 2, SECONDS, "its engine")
+        wait_for(lambda: "waits for a leader" in node.log_path.read_text().rpartition(": log up to ")[2], SECONDS, "it to say so")
         wait_for(lambda: "nothing is heard of node" in four_letter_word(node.zk, "envi"), 1, "it to name them, too")
         assert node.stop() == 0
         log = node.log_path.read_text()

@@ -53,7 +53,7 @@ class Hosts:
         if command == "systemctl start fastzk":
             begin = node.log_path.stat().st_size
             node.start()
-            wait_for(lambda: b"log of" in node.log_path.read_bytes()[begin:], SERVE_S_MAX, f"node {number} to be there")
+            wait_for(lambda: b"log up to entry" in node.log_path.read_bytes()[begin:], SERVE_S_MAX, f"node {number} to be there")
             return ""
         options = node.home / "options"
         options.write_text(f'FASTZK_OPTIONS="{" ".join(node.command[1:])}"')
