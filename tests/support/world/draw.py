@@ -302,6 +302,15 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
     for name in names or random.sample(DRAWN, random.choice((1, 1, 2))):
         rate = random.uniform(0.05, 0.3)
         setattr(drawn, name, 0.2 if names else rate)
+    _suit_hardships(drawn, random)
+    if random.random() < 0.2 and not names:
+        drawn.reconfig = random.uniform(0.01, 0.1)
+        drawn.twin = drawn.old_copy = drawn.overtaking = 0.0
+    return drawn
+
+
+def _suit_hardships(drawn: Draw, random: Random) -> None:
+    """Makes clients, disks and links such that what lasts in this world matters."""
     if drawn.stall:
         drawn.network.delay_us, drawn.client_close, drawn.client_silence = 20_000, 0.02, 0.02
     if drawn.twin:
@@ -349,10 +358,6 @@ def _draw_hardships(random: Random, names: Sequence[str] = ()) -> Draw:
         drawn.clients, drawn.client_pause_us, drawn.client_burst, drawn.client_window = 6, 20_000, 4, 8
         drawn.turn_lags_us, drawn.worker_lags_us = random.choice(((0, 0, 50), (0, 1_000, 10_000))), (0, 20_000, 50_000)
         drawn.outage_us, drawn.crash, drawn.worker_death, drawn.client_cut, drawn.client_break = 200_000, 0.3, 0.3, 0.5, 0.005
-    if random.random() < 0.2 and not names:
-        drawn.reconfig = random.uniform(0.01, 0.1)
-        drawn.twin = drawn.old_copy = drawn.overtaking = 0.0
-    return drawn
 
 
 def _maybe(random: Random, low: float, high: float, chance: float = 0.5) -> float:
