@@ -119,13 +119,24 @@ def test_a_spare_core_fetches_all_files_whole(tmp_path: Path) -> None:
     wait_for(lambda: not any(pages_missing(path) for path, size in sizes.items() if size), 20, "all of them in memory")
 
 
-def test_a_part_of_a_file_that_was_fetched_is_in_memory(tmp_path: Path) -> None:
+def refuse_to_send(*_: int) -> int:
+    """As a file system does that cannot (sendfile(2))."""
+    raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+
+
+@pytest.mark.parametrize("lack", ["", "sendfile", "/dev/null"])
+def test_a_part_of_a_file_that_was_fetched_is_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lack: str) -> None:
     needs_a_disk(tmp_path)
+    if lack == "sendfile":
+        monkeypatch.setattr(os, "sendfile", refuse_to_send)
+    elif lack:
+        monkeypatch.setattr(os, "devnull", str(tmp_path / "null"))
     disk, path, size, offset = RealDisk(), tmp_path / "file", 3 * FETCH_BYTES + 5, 2 * FETCH_BYTES
     path.write_bytes(os.urandom(size))
     disk.settle(str(path))
     with contextlib.closing(disk.open(str(path))) as file:
         file.fetch(offset + 7, size)  # more than there is
+    assert os.listdir(tmp_path) == ["file"]
     assert pages_missing(str(path), offset) == 0
     assert pages_missing(str(path)) * mmap.PAGESIZE > FETCH_BYTES
 

@@ -177,9 +177,13 @@ class RealFile:
     def fetch(self, offset: int, size: int) -> None:
         """What is sent to /dev/null is read, but not copied.  POSIX_FADV_WILLNEED would bring only a first piece, and not wait."""
         end = offset + size
-        with _told(self.path, f"read at offset {offset}"), open(os.devnull, "wb", buffering=0) as nowhere:
-            while offset < end and (sent := os.sendfile(nowhere.fileno(), self._fd, offset, end - offset)):
-                offset += sent
+        try:
+            with open(os.devnull, "r+b", buffering=0) as nowhere:
+                while offset < end and (sent := os.sendfile(nowhere.fileno(), self._fd, offset, end - offset)):
+                    offset += sent
+        except OSError:  # not every file system or sandbox lets it be done so; a disk that fails says so again
+            for place in range(offset, end, COPY_BYTES):
+                self.read(place, min(COPY_BYTES, end - place))
 
     def write(self, offset: int, data: bytes) -> None:
         with _told(self.path, f"write at offset {offset}"):
