@@ -64,6 +64,16 @@ def test_large_entries_before_the_snapshot_are_read_only_up_to_so_many_bytes() -
         assert directory().recover(overlap=0, overlap_bytes=size).log.first_index == last
 
 
+def test_a_segment_that_stays_unread_is_not_looked_up_either(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its disk may refuse that, too."""
+    made, asked = directory(), []
+    status = made.disk.status
+    monkeypatch.setattr(made.disk, "status", lambda path: asked.append(path) or status(path))
+    log = made.recover(overlap=0, overlap_bytes=1 << 30).log
+    assert log.unread
+    assert not set(asked) & set(map(path, log.unread))
+
+
 def test_what_was_left_unread_serves_when_the_snapshot_is_damaged() -> None:
     made = directory()
     started(made).close()

@@ -15,6 +15,7 @@ A loss is what may take back a promise: entries that were acknowledged, the epoc
 an older one and all of the log behind it, and a damaged segment that a right snapshot covers are none."""
 
 from dataclasses import field
+from itertools import pairwise
 
 from fastzk._core.apply.blocks import block_checksum
 from fastzk.frozen import frozen
@@ -25,17 +26,7 @@ from fastzk.storage.history import HistoryFile
 from fastzk.storage.log import SegmentLog
 from fastzk.storage.log_directory import ANEW_NAME, LOG_NAME, log_files, set_note
 from fastzk.storage.rebuild import keep_prefix, remove_all, restart_behind
-from fastzk.storage.segments import (
-    FREE_PREFIX,
-    End,
-    LogDamaged,
-    Scan,
-    examine,
-    examine_from,
-    segment_name,
-    segment_names,
-    sorted_out,
-)
+from fastzk.storage.segments import FREE_PREFIX, End, LogDamaged, Scan, examine, examine_from, segment_names, sorted_out
 from fastzk.storage.snapshot_file import SnapshotDamaged, SnapshotMeta, reading
 from fastzk.storage.snapshots import SnapshotStore
 from fastzk.storage.soundness import Soundness, SoundnessFile, SoundState
@@ -208,14 +199,14 @@ class _Recovery:
         """The index of the entry from which on the log is to be read."""
         if self.snapshot is None or overlap is None:
             return 0
-        index, size = self.snapshot.index, 0
+        wanted, size = self.snapshot.index - overlap, 0
         if overlap_bytes is not None:
-            begun = [first for name in names if (first := int(name[4:], 16)) <= index]
-            for first in reversed(begun[:-1]):
-                size += self.disk.status(f"{self.log_path}/{segment_name(first)}").size
-                if size >= overlap_bytes:
-                    return max(first, index - overlap)
-        return index - overlap
+            for name, following in reversed([*pairwise(names)]):
+                if wanted < int(following[4:], 16) <= self.snapshot.index:
+                    size += self.disk.status(f"{self.log_path}/{name}").size
+                    if size >= overlap_bytes:
+                        return int(name[4:], 16)
+        return wanted
 
     def _is_enough(self, found: Scan) -> bool:
         """Whether this part of the log is right, and the snapshot's block is in it."""
