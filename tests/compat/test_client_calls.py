@@ -28,6 +28,7 @@ from fastzk.errors import (
     RuntimeInconsistency,
 )
 from fastzk.testing.ensemble import Ensemble, wait_for
+from support.stopping import stop_between_turns
 
 WAIT_S = 10.0
 Hosts = tuple[str, str]  # native, ZooKeeper's
@@ -399,7 +400,7 @@ def test_a_plain_read_may_be_stale_and_a_linearizable_one_is_not(shared_ensemble
         reader.sync("/")
         assert reader.get("/fresh")[0] == b"old"
         engine = behind.engine_pid()
-        os.kill(engine, signal.SIGSTOP)
+        stop_between_turns(engine)
         try:
             writer.set("/fresh", b"new")
             assert reader.get("/fresh")[0] == b"old", "what everybody could know for some time"

@@ -23,6 +23,7 @@ from fastzk.errors import ConnectionLoss, LockTimeout
 from fastzk.recipes import Barrier, DoubleBarrier, LockingQueue, Semaphore, aio
 from fastzk.testing.ensemble import Ensemble, wait_for
 from support.interrupting import Interrupt, comes_back, interrupted_in
+from support.stopping import stop_between_turns
 
 pytestmark = pytest.mark.process
 
@@ -150,7 +151,7 @@ def test_all_have_left_a_barrier_though_its_last_write_hangs(disk: Path) -> None
         engine = node.node(1).engine_pid()
         member = DoubleBarrier(client, "/last", 1)
         assert member.enter()
-        os.kill(engine, signal.SIGSTOP)  # its worker still answers reads
+        stop_between_turns(engine)  # its worker still answers reads
         try:
             assert member.leave(INTERRUPT_S)
         finally:
