@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help build test thorough long lint run demo systems bench bench-vs bench-first profile instructions torture watch-torture failover fuzz corpus differential
-.PHONY: chaos kills power-cuts room sim zoo upgrade bench-former clean
+.PHONY: chaos kills power-cuts room sim hardships zoo upgrade bench-former clean
 
 help:
 	@echo 'make build      .venv with fastzk-node, from the pinned dependencies'
@@ -46,6 +46,7 @@ help:
 	@echo 'make corpus     every byte of a megabyte of log, vote, snapshots: changed, and told'
 	@echo 'make differential   20,000 conversations with Apache ZooKeeper and with fastzk, compared'
 	@echo 'make sim        whole nodes in simulated time, for MINUTES=10, from seed SEED=1 on'
+	@echo 'make hardships  the same in the worlds that no seed draws by itself, such as an outlived leader or logs written over'
 	@echo 'make zoo        what systems of this kind had broken once, broken again, and how soon the simulator sees it'
 	@echo 'make chaos      real nodes under kills, cut networks, failing disks, for MINUTES=10 (SEED=1), and the judges'
 	@echo 'make kills      a thousand times kill -9 on disks that forget what was not synced, and the judges'
@@ -161,6 +162,9 @@ zoo: build
 
 sim: build
 	$(BIN)/python tools/sim.py --seeds $(SEED): --jobs $(TEST_JOBS) --minutes $(MINUTES)
+
+hardships: build
+	$(BIN)/python tools/sim.py --seeds $(SEED): --jobs $(TEST_JOBS) --minutes $(MINUTES) --hardship asked
 
 kills: build
 	$(BIN)/python -m support.chaos --cycles $(KILLS) --seed $(SEED)

@@ -8,6 +8,7 @@ python tools/sim.py --shrink 17              the smallest world in which seed 17
 python tools/sim.py --seeds 0:300 --digests  one line per seed: its digest, to compare two runs
 python tools/sim.py --seed 17 --events 4000 --set crash=0.0    another length, another world
 python tools/sim.py --seeds 0:30 --hardship twin                worlds in which this one thing lasts (support/world/hardships.py)
+python tools/sim.py --seeds 0:30 --hardship asked               those that no seed draws by itself, one after the other
 """
 
 import argparse
@@ -29,9 +30,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "src"))
 from support import simulation as raft
 from support.endless import PROCESSOR_S_MAX, ended_after
 from support.world import shrink, world
-from support.world.draw import HARDSHIPS, Draw, changed, options_of
+from support.world.draw import BEARABLE, HARDSHIPS, Draw, changed, options_of
 
 PROGRESS_S = 10.0
+IN_TURN = "asked"
 # seed, digest or "", events, committed entries, what happened how often, failure or ""
 Outcome = tuple[int, str, int, int, dict[str, int], str]
 
@@ -48,11 +50,17 @@ def setting_of(text: str) -> tuple[str, object]:
         raise argparse.ArgumentTypeError(f"{value!r} is no value as Python writes them, such as 0.5 or True") from None
 
 
+def hardship_of(seed: int, option: str) -> str:
+    """What --hardship means for a seed."""
+    return BEARABLE[seed % len(BEARABLE)] if option == IN_TURN else option
+
+
 def run_nodes(
     seed: int, events: int, hardship: str, settings: dict[str, object], printer: Callable[[str], None] | None = None
 ) -> Outcome:
     """One seed of whole nodes."""
     logging.disable(logging.CRITICAL)
+    hardship = hardship_of(seed, hardship)
     simulation = world.Simulation(seed, printer, events=events, change=changed(seed, hardship, settings))
     digest, failure = "", ""
     try:
@@ -103,7 +111,7 @@ def main() -> int:
     parser.add_argument(
         "--set", action="append", default=[], type=setting_of, metavar="FIELD=VALUE", help="of the world, whatever is drawn"
     )
-    parser.add_argument("--hardship", choices=HARDSHIPS, default="", help="worlds in which nothing else lasts")
+    parser.add_argument("--hardship", choices=(*HARDSHIPS, IN_TURN), default="", help="worlds in which nothing else lasts")
     parser.add_argument("--trace", action="store_true", help="print what happens")
     parser.add_argument("--digests", action="store_true", help="print the digest of each seed's trace")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at the first that fails")
@@ -112,7 +120,8 @@ def main() -> int:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     if options.shrink is not None:
         logging.disable(logging.CRITICAL)
-        print(shrink.shrink(options.shrink, options.events, options.hardship, dict(options.set), print))
+        hardship = hardship_of(options.shrink, options.hardship)
+        print(shrink.shrink(options.shrink, options.events, hardship, dict(options.set), print))
         return 1
     first, _, end = options.seeds.partition(":")
     seeds: Iterable[int] = range(int(first), int(end)) if end else count(int(first))

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from support.endless import ended_after
+from support.world.draw import BEARABLE
 from support.world.world import Simulation, SimulationFailed
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -36,6 +37,14 @@ def test_the_last_line_of_a_failure_shows_it_again() -> None:
     first, *_, last = failed.stdout.splitlines()
     again = run(*shlex.split(last.removeprefix("replay: python ")))
     assert first in again.stdout.splitlines()
+
+
+def test_hardships_that_no_seed_draws_take_turns_and_a_failure_names_its_own() -> None:
+    hopeless = ["--events", "300", "--set", "client_delay_us=1000000000", "--keep-going"]
+    failed = run("tools/sim.py", "--seeds", f"0:{len(BEARABLE)}", "--hardship", "asked", *hopeless)
+    replays = [shlex.split(line)[2:] for line in failed.stdout.splitlines() if line.startswith("replay: ")]
+    assert tuple(words[words.index("--hardship") + 1] for words in replays) == BEARABLE, failed.stdout + failed.stderr
+    assert run(*replays[0]).stdout.count(failed.stdout.splitlines()[0]) == 1
 
 
 @pytest.mark.parametrize(

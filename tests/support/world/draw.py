@@ -87,6 +87,8 @@ ASKED = (
     "seldom_watched",
 )
 HARDSHIPS = (*DRAWN, *ASKED)
+# Those that a sound node comes through.  The other two are for planted bugs: in them an entry may be lost that nothing could keep.
+BEARABLE = tuple(name for name in ASKED if name not in ("lagging_copy", "lagging_rot"))
 # Where members change and disks are lost, nodes 1 to 3 stay voters: so one that is lost is a minority, whatever is asked meanwhile.
 STAYING = 3
 
