@@ -13,6 +13,8 @@ import pytest
 MODULE = Path(__file__).parent / "go"
 INSTALL_S_MAX = 120.0
 RUN_S_MAX = 200.0
+# A first run compiles Go's own library, too: in little more than half of the time where it is not optimised.
+SOON_BUILT = ("-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w")
 pytestmark = [
     pytest.mark.process,
     pytest.mark.timeout(INSTALL_S_MAX + RUN_S_MAX),
@@ -37,6 +39,6 @@ def test_go_zookeeper(hosts: str) -> None:
     had = go("mod", "download", limit_s=INSTALL_S_MAX)
     if had.returncode:
         pytest.skip(f"`go mod download` in {MODULE} failed, is a module proxy reachable? {had.stderr}")
-    done = go("test", "-count=1", "-v", "./...", limit_s=RUN_S_MAX, ZOOKEEPER_HOSTS=hosts)
+    done = go("test", *SOON_BUILT, "-count=1", "-v", "./...", limit_s=RUN_S_MAX, ZOOKEEPER_HOSTS=hosts)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "--- SKIP" not in done.stdout

@@ -3,6 +3,7 @@
 It is what the compiled tree is compared with, so it is written from ZooKeeper's rules and not from the compiled code; only
 the digest repeats it, in Python's unbounded integers."""
 
+from collections import Counter
 from dataclasses import dataclass, field
 from struct import pack
 
@@ -167,9 +168,10 @@ class PlainTree:
         }
 
     def digest(self) -> int:
-        return sum(self.znode_digest(path) for path in self.znodes) % (1 << 128)
+        child_counts = Counter(parent_of(path) for path in self.znodes if path != b"/")
+        return sum(self.znode_digest(path, child_counts[path]) for path in self.znodes) % (1 << 128)
 
-    def znode_digest(self, path: bytes) -> int:
+    def znode_digest(self, path: bytes, child_count: int) -> int:
         znode = self.znodes[path]
         size = 0xFFFFFFFF if znode.data is None else len(znode.data)
         words = pack(
@@ -182,7 +184,7 @@ class PlainTree:
             znode.owner,
             znode.created,
             znode.version,
-            len(self.children(path)),
+            child_count,
             znode.aversion,
             size,
             hash_bytes(znode.acl, PATH_SEED) % (1 << 32),

@@ -62,8 +62,8 @@ def check_same(arena: Arena, twin: PlainTree) -> None:
 
 
 def check_counters(arena: Arena, twin: PlainTree) -> None:
-    counters = arena.counters()
-    assert {name: counters[name] for name in twin.counters()} == twin.counters()
+    counters, expected = arena.counters(), twin.counters()
+    assert {name: counters[name] for name in expected} == expected
     assert namespace.digest(arena) == counters["digest"]
 
 
