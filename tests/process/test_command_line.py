@@ -362,6 +362,10 @@ def test_the_state_of_each_node(ensemble: Ensemble) -> None:
     assert "only a port of ZooKeeper's protocol tells" in status(of=ensemble.native_hosts).stdout
     done = status(of=f"--wait 600 {ensemble.native_hosts}")  # no wait mends that
     assert (done.returncode, done.stdout.count("is a native port")) == (1, 2)
+    advised = re.search(r"`fastzk (-s \S+ status)` finds", done.stderr)
+    assert advised, done.stderr
+    told = subprocess.run([PROGRAM, *advised[1].split()], capture_output=True, text=True, timeout=60)
+    assert "leader" in told.stdout
     top = pexpect.spawn(PROGRAM, [*command[1:], "top"], encoding="utf-8", timeout=WAIT_S, dimensions=(24, 200))
     for _ in range(2):
         top.expect("latency ms")

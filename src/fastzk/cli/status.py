@@ -75,6 +75,8 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     nodes, are_all = _waited(connection, addresses, wait_s)
     _tell_unless(are_all)
     _tell(connection, nodes)
+    if addresses and (native := ",".join(node.node for node in nodes if node.fault.startswith(_NATIVE))):
+        click.echo(f"fastzk: `fastzk -s {native} status` finds the members by these, and asks each", err=True)
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nAll serve, and take requests of up to {connection.client.request_bytes_max} bytes (--max-request-bytes).")
