@@ -119,6 +119,33 @@ def test_the_line_that_a_node_serves_says_what_its_http_port_is_for(alone: Site)
     wait_for(lambda: said in alone.ensemble.node(1).log_path.read_text(), SECONDS, "the line")
 
 
+def test_a_node_that_has_said_that_it_serves_tells_its_role_at_once(disk: Path) -> None:
+    with site(disk, 3) as found:
+        first, second, _ = nodes = found.ensemble.nodes
+        for node in nodes:
+            node.kill9()
+        before = first.log_path.read_text()
+        first.start()
+
+        def is_live() -> bool:
+            with contextlib.suppress(urllib.error.URLError):
+                return found.get(1, "/health/live")[0] == 200
+            return False
+
+        wait_for(is_live, SECONDS, "its port")
+        second.start()
+        said = wait_for(
+            lambda: re.search(r"HTTP on \S+ \((\w+), epoch", first.log_path.read_text()[len(before) :]), SECONDS, "it to serve"
+        )
+        role = {"leader": "leader", "follower": "follower of node 2"}[said[1]]
+
+        def once_ready() -> str:
+            status, text = found.get(1, "/health/ready")
+            return text if status == 200 else ""
+
+        assert wait_for(once_ready, SECONDS, "its workers") == f"ready: {role}\n"
+
+
 def test_a_new_node_that_waits_for_the_others_is_not_in_an_upgrade(tmp_path: Path) -> None:
     ensemble, ports = Ensemble(3, tmp_path), free_ports(1)
     node, waiting = ensemble.node(1), Site(ensemble, ports)

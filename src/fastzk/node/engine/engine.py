@@ -192,12 +192,15 @@ class Engine:
         signal.signal(signal.SIGTERM, self._on_sigterm)
         core, node_id, data_dir = self._core, self._config.node_id, str(self._config.data_dir)
         inode = core.log.disk.status(data_dir).inode
+        loaded = core.snapshots.newest_index
         logger.info(
-            "node %d: log up to entry %d, last zxid %#x, epoch %#x",
+            "node %d: log up to entry %d, last zxid %#x, epoch %#x; begins %s, and has read the log from entry %d on",
             node_id,
             core.log.last_index,
             core.log.last_zxid,
             core.peer.epoch,
+            f"with the snapshot of entry {loaded}" if loaded else "without a snapshot",
+            core.log.start.last_index + 1,
         )
         for note in core.notes:
             logger.warning("%s", note)
@@ -370,6 +373,7 @@ class Engine:
         if len(self._workers.numbers) < self._config.workers:
             return
         self._has_said_serving = True
+        self._publish()  # who has waited for this looks at once
         self._tell_load()
         mode = MODES.get(status.role, "looking")
         zxid = self._core.machine.applied_zxid
