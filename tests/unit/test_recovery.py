@@ -367,6 +367,16 @@ def test_a_hole_between_snapshot_and_log_is_damage(snapshots: tuple[int, ...]) -
     lost(made, found, "the log begins behind entry")
 
 
+def test_who_does_not_start_for_want_of_a_snapshot_names_each_that_is_damaged() -> None:
+    made = with_snapshots(make_directory(BATCHES), 9, 14)
+    made.disk.remove(segments(made)[0])
+    paths = [f"{DIRECTORY}/snapshots/{name}" for name in made.disk.list(f"{DIRECTORY}/snapshots")]
+    assert len(paths) == 2
+    for path in paths:
+        made.disk.flip(path, len(made.disk.content(path)) // 2)
+    refused_alone(made, "no snapshot holds what is before", *paths)
+
+
 def test_a_log_that_ends_before_the_snapshot_begins_anew_behind_it() -> None:
     made = with_snapshots(make_directory(BATCHES), len(make_directory(BATCHES).ranges) - 1)
     for path in reversed(segments(made)[2:]):

@@ -14,6 +14,7 @@ Rules:
 A loss is what may take back a promise: entries that were acknowledged, the epoch, the vote.  A torn tail, a damaged snapshot with
 an older one and all of the log behind it, and a damaged segment that a right snapshot covers are none."""
 
+from collections.abc import Sequence
 from dataclasses import field
 from itertools import pairwise
 
@@ -36,11 +37,12 @@ Damage = LogDamaged | VoteDamaged | TextDamaged
 
 
 class RecoveryRefused(Exception):  # noqa: N818
-    """Something is lost that no other node could give back.  Nothing was changed."""
+    """Something is lost that no other node could give back.  Nothing was changed.  snapshots: those that may have held it."""
 
-    def __init__(self, damage: Damage) -> None:
+    def __init__(self, damage: Damage, snapshots: Sequence[SnapshotDamaged] = ()) -> None:
+        found = "; ".join(map(str, [damage, *snapshots]))
         super().__init__(
-            f"{damage}; this node decides alone, so nobody else holds what is lost, and nothing was changed: "
+            f"{found}; this node decides alone, so nobody else holds what is lost, and nothing was changed: "
             "put back a copy of the whole data directory, restore a backup, or keep what is right by `fastzk-node recover`"
         )
         self.damage = damage
@@ -86,7 +88,7 @@ def recover(
     recovery = _Recovery(disk, directory, node_id, uid, has_others, snapshots)
     recovery.look(overlap, overlap_bytes)
     if recovery.losses and not has_others:
-        raise RecoveryRefused(recovery.losses[0])
+        raise RecoveryRefused(recovery.losses[0], recovery.damaged_snapshots)
     return recovery.repair(nonce)
 
 
@@ -122,6 +124,7 @@ class _Recovery:
         self.found = Scan()
         # The newest that is right.
         self.snapshot: SnapshotMeta | None = None
+        self.damaged_snapshots: list[SnapshotDamaged] = []  # the newer ones
 
     # --- looking: nothing is changed
 
@@ -175,6 +178,7 @@ class _Recovery:
                     raise SnapshotDamaged(store.path(index), 0, f"is of another ensemble (history {meta.history:016x})")
             except SnapshotDamaged as damage:
                 self.notes.append(f"{damage}: the snapshot is set aside")
+                self.damaged_snapshots.append(damage)
                 self.aside.append(store.path(index))
                 continue
             self.snapshot = meta
