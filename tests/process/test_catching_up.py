@@ -130,9 +130,9 @@ def test_a_node_that_fetches_a_snapshot_tells_how_far_it_is(scene: tuple[Ensembl
     nodes.wait_all_serving()
     anew = behind.log_path.read_text().partition("a snapshot has been fetched")[2]
     assert "reads its snapshot and its log" in anew
-    index = int(snapshots(behind)[0].suffix[1:], 16)
-    assert f"; begins with the snapshot of entry {index}, and has read the log from entry {index + 1} on" in anew
-    assert "; begins without a snapshot, and has read the log from entry 1 on" in behind.log_path.read_text()
+    fetched = snapshots(behind)[0]
+    assert f"; begins with {fetched.name} and the log from log.{int(fetched.suffix[1:], 16) + 1:016x} on" in anew
+    assert "; begins with no snapshot and no log" in behind.log_path.read_text()
 
 
 def test_a_node_that_starts_alone_says_who_is_missing_and_at_its_end_how_far_its_log_goes(tmp_path: Path) -> None:

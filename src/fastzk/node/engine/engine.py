@@ -38,7 +38,9 @@ from fastzk.storage.disk import RealDisk
 from fastzk.storage.empty_pages import EmptyPages
 from fastzk.storage.huge_pages import HugePages
 from fastzk.storage.log import LogDamaged, LogFailed
+from fastzk.storage.segments import segment_name
 from fastzk.storage.shm import map_aligned
+from fastzk.storage.snapshots import snapshot_name
 from fastzk.storage.soundness import SoundnessFile
 from fastzk.transport._ack_sender import AckSender
 from fastzk.transport._waiter import Waiter
@@ -192,18 +194,17 @@ class Engine:
         signal.signal(signal.SIGTERM, self._on_sigterm)
         core, node_id, data_dir = self._core, self._config.node_id, str(self._config.data_dir)
         inode = core.log.disk.status(data_dir).inode
-        loaded = core.snapshots.newest_index
+        for note in core.notes:
+            logger.warning("%s", note)
         logger.info(
-            "node %d: log up to entry %d, last zxid %#x, epoch %#x; begins %s, and has read the log from entry %d on",
+            "node %d: log up to entry %d, last zxid %#x, epoch %#x; begins with %s and %s",
             node_id,
             core.log.last_index,
             core.log.last_zxid,
             core.peer.epoch,
-            f"with the snapshot of entry {loaded}" if loaded else "without a snapshot",
-            core.log.start.last_index + 1,
+            snapshot_name(core.snapshots.newest_index) if core.snapshots.newest_index else "no snapshot",
+            f"the log from {segment_name(core.log.segments[0])} on" if core.log.last_index and core.log.segments else "no log",
         )
-        for note in core.notes:
-            logger.warning("%s", note)
         self._publish()  # before any worker serves: they see by these numbers that it stands still, once there are any
         gc.freeze()  # what is there by now stays: a full collection that went through it would stop all writes for milliseconds
         core.worker_updates.begin(_monotonic_ms())
