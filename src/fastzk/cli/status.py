@@ -76,7 +76,7 @@ def status(connection: Connection, addresses: tuple[str, ...], wait_s: float) ->
     _tell_unless(are_all)
     _tell(connection, nodes)
     if addresses and (native := ",".join(node.node for node in nodes if node.fault.startswith(_NATIVE))):
-        click.echo(f"fastzk: `fastzk -s {native} status` finds the members by these, and asks each", err=True)
+        click.echo(f"fastzk: `fastzk -s {native} status` finds all members and asks each, while a majority serves", err=True)
     is_whole = _serve(nodes)
     if is_whole and not (addresses or connection.is_json or connection.place.is_zookeeper):
         click.echo(f"\nAll serve, and take requests of up to {connection.client.request_bytes_max} bytes (--max-request-bytes).")
@@ -261,8 +261,8 @@ def _ask_one(tls: Tls | None, address: Address) -> Node:
     try:
         answer = _answer(tls, address, b"srvr")
         if not answer or answer.startswith(_GREETING):
-            example = f"fastzk status {address.host}:PORT"
-            remedy = f"only a port of ZooKeeper's protocol tells how it is (--zk), as in `{example}`"
+            example = f"fastzk status {Address(address.host, ZOOKEEPER_PORT)}"
+            remedy = f"only a port of ZooKeeper's protocol tells how it is: the node's --zk, usually as in `{example}`"
             return Node(text, fault=f"{_NATIVE if answer else 'is there'}, but {remedy}")
         node = _parsed(text, answer.decode(errors="replace"))
         if _NOT_SERVING in node.fault:
