@@ -146,9 +146,11 @@ def report(run: Callable[[int], Outcome], seeds: Iterable[int], options: argpars
     end_s = started + 60 * options.minutes if options.minutes else float("inf")
     done = events = failed = 0
     counts: Counter[str] = Counter()
+    hardships: Counter[str] = Counter()
     for seed, digest, seed_events, committed, seed_counts, failure in outcomes(run, seeds, options.jobs, end_s):
         done, events = done + 1, events + seed_events
         counts.update(seed_counts)
+        hardships[hardship_of(seed, options.hardship)] += 1
         if failure:
             print(failure, flush=True)
             failed += 1
@@ -160,7 +162,9 @@ def report(run: Callable[[int], Outcome], seeds: Iterable[int], options: argpars
             last = time.monotonic()
             print(progress(done, events, failed, last - started), file=sys.stderr, flush=True)
     if options.seed is None and counts and not options.digests:
-        print(", ".join(f"{kind} {number}" for kind, number in sorted(counts.items())))
+        print("what they have met:", ", ".join(f"{kind} {number}" for kind, number in sorted(counts.items())))
+        if options.hardship == IN_TURN:
+            print("seeds of each hardship:", ", ".join(f"{name} {hardships[name]}" for name in BEARABLE))
     verdict = "none failed" if not failed else f"{failed} failed"
     print(f"{done} seeds, {events} events, {time.monotonic() - started:.1f} s, {verdict}")
     return 1 if failed else 0

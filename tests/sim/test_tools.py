@@ -47,6 +47,11 @@ def test_hardships_that_no_seed_draws_take_turns_and_a_failure_names_its_own() -
     assert run(*replays[0]).stdout.count(failed.stdout.splitlines()[0]) == 1
 
 
+def test_hardships_that_had_no_turn_are_named() -> None:
+    done = run("tools/sim.py", "--seeds", "1:3", "--hardship", "asked", "--events", "300")
+    assert f"seeds of each hardship: {BEARABLE[0]} 0, {BEARABLE[1]} 1, {BEARABLE[2]} 1, {BEARABLE[3]} 0" in done.stdout
+
+
 @pytest.mark.parametrize(
     ("setting", "said"), [("crashes=0.0", "a world has no field 'crashes'"), ("crash=off", "'off' is no value")]
 )

@@ -153,7 +153,7 @@ def test_the_seeds_meet_what_they_are_for() -> None:
         "epoch full",
         "ends: LogFailed",
         "expired",
-        "failed",
+        "answered with an error",
         "hand-over",
         "hole seen",
         "leader",

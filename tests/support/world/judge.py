@@ -93,7 +93,7 @@ class Judge:
         self.counts = {
             "blocks": 0,
             "writes": 0,
-            "failed": 0,
+            "answered with an error": 0,
             "reads": 0,
             "syncs": 0,
             "watch events": 0,
@@ -221,7 +221,7 @@ class Judge:
         if not outcome.step:
             self.results[zxid] = Result(*key, outcome.err, outcome.body if outcome.err == 0 else b"")
         self.counts["writes"] += 1
-        self.counts["failed"] += outcome.err != 0
+        self.counts["answered with an error"] += outcome.err != 0
         if entry.op == RECONFIGURED and outcome.err == 0:
             self.counts["members changed"] = self.counts.get("members changed", 0) + 1
 
