@@ -47,6 +47,12 @@ def test_a_figure_that_is_no_number_is_that_servers_fault(usual: str, odd: str) 
     assert (code, row["fault"]) == (1, "answers `srvr`, but not as ZooKeeper does: is it another program?")
 
 
+def test_who_hangs_up_is_not_said_to_be_asked_at_the_wrong_port() -> None:
+    """It may be the usual one, whose limit of connections is reached."""
+    code, row = status({})
+    assert (code, "hangs up" in row["fault"], "fastzk status" in row["fault"]) == (1, True, False)
+
+
 @pytest.mark.parametrize(("other", "code"), [("leader", 1), ("follower", 1), ("standalone", 0)])
 def test_a_node_that_stands_alone_beside_an_ensemble_is_not_well(other: str, code: int) -> None:
     with answering({"srvr": SRVR.format(mode="standalone")}) as alone, answering({"srvr": SRVR.format(mode=other)}) as second:

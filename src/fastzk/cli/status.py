@@ -260,10 +260,13 @@ def _ask_one(tls: Tls | None, address: Address) -> Node:
     text = str(address)
     try:
         answer = _answer(tls, address, b"srvr")
-        if not answer or answer.startswith(_GREETING):
+        if not answer:
+            causes = "it may be no port of ZooKeeper's protocol, want TLS, or have too many connections from here"
+            return Node(text, fault=f"is there, but hangs up: {causes}")
+        if answer.startswith(_GREETING):
             example = f"fastzk status {Address(address.host, ZOOKEEPER_PORT)}"
             remedy = f"only a port of ZooKeeper's protocol tells how it is: the node's --zk, usually as in `{example}`"
-            return Node(text, fault=f"{_NATIVE if answer else 'is there'}, but {remedy}")
+            return Node(text, fault=f"{_NATIVE}, but {remedy}")
         node = _parsed(text, answer.decode(errors="replace"))
         if _NOT_SERVING in node.fault:
             return _with_reason(node, tls, address)
